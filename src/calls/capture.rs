@@ -61,7 +61,7 @@ impl CapturedCalls {
             if self.counters.len() < MAX_STREAMS || self.counters.contains_key(&id(header.ssrc)) {
                 let counter = self.counters.entry(id(header.ssrc)).or_default();
                 counter.count(&header, micros(hop.at));
-                self.has_audio |= counter.counts.packets.into() >= MIN_PACKETS;
+                self.has_audio |= u64::from(counter.counts.packets) >= MIN_PACKETS;
             } else {
                 self.skipped += 1;
             }

@@ -283,7 +283,7 @@ impl Ledger {
 /// Keeps the open calls of all systems of a host within one bound.
 pub fn bound_together<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let mut ledgers = Vec::from_iter(ledgers);
-    while ledgers.iter().map(|ledger| ledger.open_legs).sum() > MAX_LEGS_OF_A_HOST {
+    while ledgers.iter().map(|ledger| ledger.open_legs).sum::<usize>() > MAX_LEGS_OF_A_HOST {
         if let Some(largest) = ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs) {
             largest.make_room();
         }

@@ -39,7 +39,7 @@ impl Walk {
         if let Some(word) = self.users.get_mut(user as usize / 64 % 2) {
             *word |= 1 << (user % 64);
         }
-        self.users.iter().map(|word| word.count_ones()).sum() >= BITS
+        self.users.iter().map(|word| word.count_ones()).sum::<u32>() >= BITS
     }
 }
 

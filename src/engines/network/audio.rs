@@ -120,7 +120,7 @@ impl AudioCounters {
                 let _best_effort = map.remove(key);
             }
         }
-        let is_crowded = held.values().sum() >= MAX_ENTRIES / 2;
+        let is_crowded = held.values().sum::<u32>() >= MAX_ENTRIES / 2;
         let share = MAX_ENTRIES / 2 / u32::try_from(ports.len().max(1)).unwrap_or(u32::MAX);
         let limit = if is_crowded {
             share.min(MAX_OF_A_PORT)

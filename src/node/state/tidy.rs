@@ -106,7 +106,8 @@ fn make_past<D: Disk>(
 /// `kept` has the last entry and the size of each file. The oldest and the newest stay.
 fn surplus<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
     let mut removed = Vec::new();
-    while kept.len() > MAX_FILES || kept.iter().map(|(_, bytes, _)| bytes).sum() > MAX_BYTES {
+    while kept.len() > MAX_FILES || kept.iter().map(|(_, bytes, _)| bytes).sum::<u64>() > MAX_BYTES
+    {
         let gaps = kept
             .iter()
             .zip(kept.iter().skip(2))

@@ -61,7 +61,7 @@ impl ComputeView<'_> {
                 .health_of(server)
                 .and_then(|health| health.service.longest_registration_seconds);
             sees(rights, server)
-                && longest.is_some_and(|seconds| seconds.into() > PhonesBack::WAIT.as_secs())
+                && longest.is_some_and(|seconds| u64::from(seconds) > PhonesBack::WAIT.as_secs())
                 && self.compute.replicas(server).next().is_some()
         };
         let long_registrations = names(self.compute.servers().filter(suffers));

@@ -77,7 +77,7 @@ impl Link {
         // URL.
         if wait
             .as_ref()
-            .and_then(|other_wait| other_wait.trim().parse::<u64>().ok())
+            .and_then(|seconds| seconds.trim().parse::<u64>().ok())
             > Some(u32::MAX.into())
         {
             parts.headers.remove(RETRY_AFTER);

@@ -60,7 +60,7 @@ pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
         let name_if_foreign = |line| {
             let mut fields = str::split(line, ':');
             let name = fields.next()?;
-            (fields.nth(1)?.parse().ok()? >= IDS).then_some(name)
+            (fields.nth(1)?.parse::<u32>().ok()? >= IDS).then_some(name)
         };
         let names = Vec::from_iter(text.lines().filter_map(name_if_foreign));
         if !names.is_empty() {

@@ -86,7 +86,7 @@ impl Kernel {
 
     /// Whether the kernel already has these rules on this port.
     fn is_installed(&self, rules: &PortRules, port: &Link) -> bool {
-        let stands = |chain: &Chain| {
+        let is_current = |chain: &Chain| {
             chain.rules > 0 && chain.device == port.name && chain.has_comment(&rules.stamp)
         };
         rules
