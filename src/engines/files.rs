@@ -60,7 +60,7 @@ pub(crate) fn retry_while_blocked<T>(
         context.check().map_err(io::Error::other)?;
         match call() {
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                drop(poll_briefly(&descriptor, wanted))
+                poll_briefly(&descriptor, wanted);
             }
             result => return result,
         }

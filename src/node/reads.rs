@@ -76,9 +76,9 @@ pub(super) struct Reads {
 
 impl Reads {
     /// Adds a reader, unless too many wait.
-    fn ask(&mut self, ticket: Ticket, reader: Reader, now: Now) -> Result<(), Reader> {
+    fn ask(&mut self, ticket: Ticket, reader: Reader, now: Now) -> Result<(), Box<Reader>> {
         if self.waiting.len() >= MAX_READS {
-            return Err(reader);
+            return Err(Box::new(reader));
         }
         let deadline = now.monotonic + DEADLINE;
         if let Reader::Refusal { requester, .. } = reader {

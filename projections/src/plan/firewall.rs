@@ -230,9 +230,11 @@ impl FirewallPlan {
             match plan {
                 AddressPlan::Free => {}
                 AddressPlan::SoftBlocked { until } => {
-                    drop(self.soft_blocked.insert(*address, *until))
+                    self.soft_blocked.insert(*address, *until);
                 }
-                AddressPlan::Blocked { until } => drop(self.blocked.insert(*address, *until)),
+                AddressPlan::Blocked { until } => {
+                    self.blocked.insert(*address, *until);
+                }
             }
         }
         for (address, ports) in port_blocks {
@@ -309,8 +311,12 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
     for address in model.addresses.blocks.addresses() {
         match address_plan(model, address, now) {
             AddressPlan::Free => {}
-            AddressPlan::SoftBlocked { until } => drop(plan.soft_blocked.insert(address, until)),
-            AddressPlan::Blocked { until } => drop(plan.blocked.insert(address, until)),
+            AddressPlan::SoftBlocked { until } => {
+                plan.soft_blocked.insert(address, until);
+            }
+            AddressPlan::Blocked { until } => {
+                plan.blocked.insert(address, until);
+            }
         }
         let ports = port_plan(model, address, now);
         if !ports.is_empty() {

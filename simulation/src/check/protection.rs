@@ -39,7 +39,7 @@ impl Protection {
                         .insert(host.host, host.addresses.iter().copied().collect());
                 }
                 Event::Host(HostEvent::Removed(removed)) => {
-                    drop(self.host_addresses.remove(&removed.host))
+                    self.host_addresses.remove(&removed.host);
                 }
                 Event::Host(HostEvent::Renumbered(host)) => {
                     self.host_addresses

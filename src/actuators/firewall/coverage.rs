@@ -132,7 +132,7 @@ impl Coverage {
         for (_, name, link) in ranked {
             match DeviceName::try_new(name) {
                 Ok(device) if hooked.len() < MAX_DEVICES => {
-                    drop(hooked.insert(link.number, device))
+                    hooked.insert(link.number, device);
                 }
                 Ok(_) | Err(_) => left_out.push(name.to_owned()),
             }

@@ -82,7 +82,7 @@ fn as_text(line: &str) -> String {
             // A control sequence ends with the first character in the range `@` to `~` (ECMA-48,
             // 5.4).
             ESCAPE if characters.next_if_eq(&'[').is_some() => {
-                drop(characters.find(|next| *next >= '@'))
+                characters.find(|next| *next >= '@');
             }
             '\r' | '\n' => {}
             '\t' | ' '..='~' => text.push(character),

@@ -56,7 +56,7 @@ impl Countries {
             (_, Outcome::Full) => {}
             (Want::Gone, _) => drop(self.held.remove(&(edit.set, edit.range))),
             (Want::Added { .. } | Want::Put { .. }, _) => {
-                drop(self.held.insert((edit.set, edit.range)))
+                self.held.insert((edit.set, edit.range));
             }
         }
     }

@@ -272,7 +272,7 @@ impl Compute {
             ComputeEvent::ServerKept(kept) => self.apply_server_kept(kept, at),
             ComputeEvent::ServerUndeleted(undeleted) => self.apply_server_undeleted(undeleted),
             ComputeEvent::ServerPurged(purged) => {
-                drop(self.kept.servers.remove(&purged.subject.id))
+                self.kept.servers.remove(&purged.subject.id);
             }
             ComputeEvent::CustomerKept(kept) => self.apply_customer_kept(kept, at),
             ComputeEvent::CustomerUndeleted(undeleted) => self.apply_customer_undeleted(undeleted),
@@ -415,7 +415,7 @@ impl Compute {
             ComputeEvent::RunClaimed(claimed) => self.apply_run_claimed(claimed, command, at),
             ComputeEvent::DefaultsSet(set) => self.apply_defaults_set(&set.defaults, at),
             ComputeEvent::CallRecordsSet(set) => {
-                drop(self.call_records.insert(set.customer.clone(), set.clone()))
+                self.call_records.insert(set.customer.clone(), set.clone());
             }
             ComputeEvent::AcmeSet(set) => self.certificates.apply_account(set),
             ComputeEvent::CertificateNamesGiven(given) => self.certificates.apply_given(given),
