@@ -318,7 +318,8 @@ impl ApiError {
         self.0.text.as_str()
     }
 
-    /// The same with its remedy, for another error or answer that repeats it.
+    /// The text of [`Self::detail`] with its remedy marked, for another error or answer that
+    /// repeats it.
     pub(crate) fn text(&self) -> RefusalText {
         self.0.text.clone()
     }

@@ -61,7 +61,8 @@ fn access(app: &App) -> String {
     to.text
 }
 
-/// What this host has last reported of its memory and its pools; empty if it hosts no servers.
+/// What this host has last reported of its memory and its pools. Empty if it has made no such
+/// report, as on a host that is not set up for servers.
 fn capacity(app: &App) -> String {
     let host = app.ports.reads.cluster().this;
     let mut to = Exposition::default();

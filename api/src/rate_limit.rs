@@ -27,7 +27,8 @@ pub(crate) enum LimitedAction {
 pub(crate) enum RateLimitKey {
     /// Records of the refused requests of all anonymous clients.
     Anonymous,
-    /// Records of refused requests that name a user, by a sign-in or an old token.
+    /// Records of the refused requests of anonymous clients that name a user, by a sign-in or an
+    /// old token.
     NamedUsers,
     /// Lines in the host's log about refused connections.
     ConnectionWarnings,

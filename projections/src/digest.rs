@@ -250,7 +250,7 @@ impl Canonical for Scope {
         match self {
             Self::Address | Self::AroundPhones => {}
             Self::AddressPort(port) => port.put(out),
-            // This variant is hashed like the block of a port, whose name it shares.
+            // This variant has the same name as `AddressPort`, so the flag tells the two apart.
             Self::PortAtSystem(port) => (true, *port).put(out),
             Self::Prefix(length) => length.put(out),
         }

@@ -18,7 +18,7 @@ use crate::decide::{
 };
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
-/// With fewer voters, the cluster has no leases and does not survive the loss of a host.
+/// With fewer voters, the cluster has no leases and does not survive the loss of its first host.
 const VOTERS_FOR_FAILOVER: usize = 3;
 
 /// A reason why the cluster would not survive a failure.

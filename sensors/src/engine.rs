@@ -181,7 +181,7 @@ struct PacketContext {
 }
 
 impl PacketContext {
-    /// The context of a finding that a timer triggers instead of a frame.
+    /// The context of work that has no frame of its own, such as a delayed check or a HEP report.
     const fn later(now: Timestamp, at: Timestamp, packet: u64) -> Self {
         Self {
             now,

@@ -1,8 +1,8 @@
 //! The world: a queue of events in virtual time, and their effects.
 //!
 //! `World` owns the hosts, the network, the users and the checks, and handles one `Event` at a
-//! time. An event names the process that it is for, so that it has no effect after that process has
-//! ended.
+//! time. The events of a host's threads name their process, so that they have no effect after that
+//! process has ended.
 
 mod chapters;
 mod damage;

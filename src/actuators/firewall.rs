@@ -98,7 +98,8 @@ pub enum Enforcement {
         devices: Vec<Covered>,
         /// The configured devices that do not exist.
         missing: Vec<DeviceName>,
-        /// The devices that exist, but exceed the kernel's limit or have a name that it refuses.
+        /// The devices that exist, but exceed the kernel's limit or have a name that is not safe in
+        /// a script.
         left_out: Vec<String>,
     },
     /// Nothing is dropped.

@@ -2,7 +2,7 @@
 //! log says; repeating an effect is harmless.
 //!
 //! [`firewall`] drops blocked addresses with nftables, and [`xdp`] does so earlier where it can.
-//! [`fetch`] makes all requests to servers outside the cluster.
+//! [`fetch`] downloads files, orders certificates and sends mail.
 
 pub mod fetch;
 pub mod firewall;

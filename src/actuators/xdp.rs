@@ -104,7 +104,7 @@ pub enum Attachment {
 pub enum FastPathState {
     /// The fast path is switched off, or there is no device for it.
     Off,
-    /// The program cannot be loaded.
+    /// The program could not be loaded, or was removed after a failure.
     Unavailable { reason: String },
     /// The program is in the kernel.
     Loaded {

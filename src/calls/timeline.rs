@@ -333,7 +333,8 @@ impl Timeline {
         }
     }
 
-    /// Changes the state of the timeline's last part, as far back as audio was expected.
+    /// Gives `state` to the end of the timeline within `marked`. It goes back only over good and
+    /// quiet stretches.
     fn mark(&mut self, marked: Span, state: State) {
         let (from, until) = marked;
         let mut begins = until;
@@ -373,8 +374,8 @@ impl Timeline {
         }
     }
 
-    /// Merges the least important stretch into a neighbour. The last two are kept, since they may
-    /// still change.
+    /// Removes the least important stretch. Unless it is a fault, a usable stretch before it takes
+    /// over its time. The last two are kept, since they may still change.
     fn drop_least(&mut self) {
         let is_fault = |stretch: &Stretch| {
             stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= NEVER_HEARD)

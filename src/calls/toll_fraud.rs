@@ -461,8 +461,8 @@ impl TollFraudDetector {
         }
     }
 
-    /// Exempts the calls in progress from the filter. An INVITE within a call goes to the peer's
-    /// Contact, which may look like a foreign number.
+    /// Exempts the calls in progress from the filter, except those that are being ended. An INVITE
+    /// within a call goes to the peer's Contact, which may look like a foreign number.
     fn spare(&mut self, ledger: &mut Ledger, orders: &mut TollOrders, now: Timestamp) {
         let is_being_ended = |leg: &Leg| {
             let call = leg.toll.call.and_then(|number| self.calls.get(&number));

@@ -51,8 +51,8 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     };
     let by = Text::new(user.as_deref().unwrap_or("console").as_bytes());
     let data = DataDirectory::open(&config.data);
-    // Keep the records of earlier calls, which have yet to reach the log. If they cannot be read,
-    // this call works without them.
+    // Keep the records of earlier runs of this command, which have yet to reach the log. If they
+    // cannot be read, this run works without them.
     let before = data.text(panic_open::FILE).unwrap_or_default();
     let before = Some(before)
         .filter(|text| !text.is_empty())

@@ -18,7 +18,7 @@ const IN_DATA: [&str; 8] = [
     "projections.sled",
     SECRET_KEYS,
 ];
-/// All permission bits of group and others.
+/// The permission bits of group and others: all of them, and those for writing.
 const ANY: u32 = 0o077;
 const WRITE: u32 = 0o022;
 

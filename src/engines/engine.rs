@@ -195,7 +195,7 @@ pub(crate) trait Guest: Send + Sync {
     /// The memory that the server uses now.
     fn memory_bytes(&self) -> Option<u64>;
 
-    /// How long the server has had to wait for resources so far.
+    /// The counters of the server's lack of resources so far: waiting times and dropped datagrams.
     fn pressure(&self) -> Option<engine_protocol::audio::ResourcePressure>;
 
     /// Lowers the server's priority below that of the other servers, for the rest of this run.
@@ -213,7 +213,8 @@ pub(crate) trait Guest: Send + Sync {
         self.kill_after(grace, &|| self.shut_down(grace))
     }
 
-    /// Kills the server unless `wait` reports that it has exited within the grace period.
+    /// Calls `wait` unless `grace` is zero, and then kills whatever is left of the server. `wait`
+    /// returns whether the server has exited within the grace period.
     fn kill_after(&self, grace: Duration, wait: &dyn Fn() -> bool) -> Result<Stop, Problem> {
         let start = Instant::now();
         let is_graceful = !grace.is_zero() && wait();

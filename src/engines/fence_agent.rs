@@ -162,7 +162,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Answers one instruction. Returns whether the list of networks has changed.
+/// Answers one instruction. Returns whether the list of networks or the classifier has changed.
 fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
     let Instruction { orders, classifier } = read_line(stream)?;
     let is_new = held(state).classifier_ids() != classifier.as_ref();

@@ -1,4 +1,5 @@
-//! Reads the kernel's counters of how long a server has waited for resources.
+//! Reads the kernel's counters of a server's lack of resources: how long it has waited, and how
+//! many datagrams its full buffers have dropped.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -149,7 +149,8 @@ impl Randomness {
     }
 }
 
-/// The state machine of one host. It takes [`Input`]s, returns [`Output`]s, and does no I/O.
+/// The state machine of one host. It takes [`Input`]s, returns [`Output`]s, and leaves all sending
+/// and writing to its shell.
 pub struct Node {
     identity: Identity,
     core: Core,

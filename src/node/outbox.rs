@@ -237,8 +237,8 @@ impl Outbox {
         unsent
     }
 
-    /// Marks commands for resending if they went to another leader or were sent too long ago. All
-    /// later ones are marked too, to keep the order.
+    /// Marks commands for resending if they went to another leader or were sent too long ago. For
+    /// an observation, all later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
         for person in self
             .people

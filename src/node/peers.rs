@@ -65,7 +65,7 @@ pub struct HostOverview {
     pub host: HostId,
     pub role: Option<Role>,
     pub presence: Presence,
-    /// The time since the host's last message; zero for this host.
+    /// The time since the host's last ping; zero for this host.
     pub last_heard: Option<Duration>,
     /// Since when the host's state is unknown: its last ping, or this host's start. `None` while it
     /// answers.

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! sealed, compared ──> Housekeeping::Save ──> Input::Saved ──> AnnounceState ──> two agree: may erase
-//!                                               └──> Housekeeping::Tidy   └──> others differ: fetch theirs
+//!                                              │                  └──> others differ: fetch theirs
+//!                                              └──> Housekeeping::Tidy
 //! start, snapshot ───> Housekeeping::Mend ──> Input::Mended
 //! ```
 

@@ -37,7 +37,7 @@ pub struct ServerHealth {
     pub condition: Option<ServerCondition>,
     /// The server's phones, calls and trunks.
     pub service: Service,
-    /// The times when the server stopped without being asked to.
+    /// How often the server has stopped without being asked to, and when and why it last did.
     pub endings: Option<ServerEndings>,
     /// Whether the server is on the network, judging by its port.
     #[serde(default)]

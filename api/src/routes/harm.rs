@@ -273,8 +273,8 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     (!lost.is_empty()).then(|| format!("erase {}, for {whose}", lost.join(" and ")))
 }
 
-/// The harm of a failback to those of these servers that were moved manually from their former
-/// host.
+/// The harm of a failback to those of these servers that no recent takeover or drain has moved from
+/// their former host.
 pub(super) fn of_failback<'a>(
     views: &ReadModels,
     servers: impl Iterator<Item = &'a Server>,

@@ -129,7 +129,8 @@ impl ReadContext {
         }
     }
 
-    /// How far this host is behind the cluster; `None` if it is up to date.
+    /// How far this host is behind the cluster. `None` if it is up to date as far as it knows, and
+    /// for a read of the past.
     pub(super) fn behind(&self) -> Option<Behind> {
         self.behind
     }

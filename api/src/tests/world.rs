@@ -259,7 +259,7 @@ impl World {
         .unwrap()
     }
 
-    /// Submits a command as if it came from this host.
+    /// Submits a command as if it came from `host`.
     pub(super) fn submit_as(&self, host: HostId, body: CommandBody) {
         let before = std::mem::replace(&mut self.state().origin, host);
         let id = u128::from(self.applied().get()) | (8 << 120);

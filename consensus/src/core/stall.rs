@@ -44,8 +44,8 @@ impl Core {
     }
 
     /// The responding voter that has written most of the entries that are not durable here,
-    /// provided that a majority has written some. A host that has already failed to take over ranks
-    /// last.
+    /// provided that a majority has written some. The host that was asked last, and has not taken
+    /// over, ranks last.
     fn successor(&self) -> Option<u64> {
         let log = &self.node.raft.raft_log;
         let written = log.persisted;

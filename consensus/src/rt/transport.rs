@@ -531,8 +531,8 @@ async fn supervise(
             }
         };
         let origin = shared.origin(source);
-        // Phones and guests share the networks of the further addresses, so only members get a
-        // handshake there.
+        // Phones and guests share the networks of the further addresses, so only connections from
+        // members' addresses get a handshake there.
         if !is_for_all && origin == Origin::Elsewhere {
             tracing::debug!(%source, "a stranger at a further address; closing its connection");
             continue;

@@ -110,8 +110,8 @@ pub struct CertificateIssued {
 
 impl CertificateIssued {
     /// The new renewal time if the CA suggests this window; `None` if the time stays. The serial
-    /// number spreads renewals over the window. A CA cannot delay a renewal by more than half of
-    /// the remaining validity.
+    /// number spreads renewals over the window. A suggestion is ignored if it would delay the
+    /// renewal by more than half of the time between the planned renewal and the expiry.
     pub fn renewal_in(&self, window: &std::ops::Range<Timestamp>) -> Option<Timestamp> {
         let share = self
             .serial

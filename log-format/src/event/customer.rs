@@ -182,7 +182,8 @@ impl CustomerDescribed {
         self.contact.starts_with(Self::MASK) || self.note.starts_with(Self::MASK)
     }
 
-    /// A copy with the characters of contact and note masked; `None` if both are empty.
+    /// A copy with the characters of contact and note masked; `None` if both are empty, or if this
+    /// is the masked copy.
     pub(super) fn masked(&self) -> Option<Self> {
         let mask = |text: &str| text.chars().map(|_| Self::MASK).collect();
         let has_texts = !(self.is_masked() || self.contact.is_empty() && self.note.is_empty());

@@ -121,7 +121,7 @@ server_options! {
 }
 
 impl ServerOption {
-    /// Whether the option restricts the numbers that the server may call.
+    /// Whether the option concerns which numbers the server may call.
     pub const fn is_about_toll_fraud(&self) -> bool {
         matches!(
             self,
@@ -215,12 +215,12 @@ impl ServerSpec {
         ServerOption::backup(&self.options).unwrap_or(&BackupTarget::Default)
     }
 
-    /// The servers that must not run on the same host as this one.
+    /// The servers that this server's own option names as those that must not share its host.
     pub fn apart_from(&self) -> &[ServerId] {
         ServerOption::apart_from(&self.options).map_or(&[], |others| &others.0)
     }
 
-    /// The servers that must run on the same host as this one.
+    /// The servers that this server's own option names as those that must share its host.
     pub fn together_with(&self) -> &[ServerId] {
         ServerOption::together_with(&self.options).map_or(&[], |others| &others.0)
     }

@@ -221,7 +221,7 @@ pub struct TollLoad {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsualToll {
     pub toll: Toll,
-    /// When a call last confirmed the destination.
+    /// When the destination was last confirmed, by a call or by a user who allowed it.
     pub at: Timestamp,
 }
 

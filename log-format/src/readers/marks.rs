@@ -286,7 +286,8 @@ const QUOTING_URLS: &[&str] = &[
 /// The alert about a feed repeats the reason of the failed request.
 const ALERTS: &[&str] = &["Alert.text"];
 
-/// The marks, keyed by the names of a text's location without its empty name.
+/// The marks, keyed by the names of a text's location: owner, variant and field. Without a variant,
+/// the field comes second and the third name is empty.
 static MARKS: LazyLock<BTreeMap<[&str; 3], Mark>> = LazyLock::new(|| {
     let lists = [
         (FOR_CUSTOMERS, Mark::For(Audience::Customer)),

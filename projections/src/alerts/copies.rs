@@ -112,8 +112,8 @@ pub(super) fn find(
     }
 }
 
-/// The alert about the newest data that a takeover left on a server's former host. The server may
-/// have been deleted since.
+/// The alert about the newest data that a server has left behind, for example on its former host
+/// after a takeover. The server may have been deleted since.
 fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
     let subject = shown.compute.subject_of(point);
     let id = format!("{:.8}", point.id.to_string());

@@ -273,7 +273,8 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     ))
 }
 
-/// While a hook is still running, no manual action is needed and there is no alert.
+/// The alert about a drained host that phones still need to reach servers that have left it. A
+/// server whose hook is still running does not count, since it needs no manual action yet.
 fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     let mut all = shown.compute.dependents_of(host);
     all.retain(|(.., why)| *why != Dependence::HookPending);

@@ -273,8 +273,8 @@ fn sentence(told: &[&Event], hosts: &HostsView) -> String {
     }
 }
 
-/// Changes that all events share are listed once. The other changes name their target if there are
-/// several targets.
+/// The changes that these events make. If all events have the same changes, they are listed once.
+/// Otherwise each change names its target if there are several targets.
 fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
     let by_event = events
         .iter()

@@ -652,7 +652,8 @@ fn is_in_force(model: &Model, network: IpNet, by: DeniedBy, now: Timestamp) -> b
     }
 }
 
-/// The known sources that are inside a denied network and have no list entry of their own.
+/// The known sources that are inside a denied network and are not denied by an administrator's
+/// entry for their exact address.
 fn spared_sources(model: &Model, now: Timestamp) -> BTreeSet<IpAddr> {
     let is_in_denied_network = |source: &IpAddr| {
         let denial = model.addresses.denial(*source, DeniedBy::Person, now);

@@ -17,7 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::decide::{CLOCK_TOLERANCE, Calendar, Day, UsageBook, UsageReport};
 
-/// The usual time between two readings. At most this much usage is lost when a host dies.
+/// The usual time between two readings. About this much of a server's usage is lost when its host
+/// dies.
 pub const READ_EVERY: Duration = Duration::from_secs(5);
 /// The maximum number of days that are not in the log yet. The usage of older days is added to the
 /// oldest day that is kept.

@@ -320,7 +320,8 @@ fn a_released_address_is_a_new_one() {
             allow_seconds: None,
         },
     );
-    // Failed authentications from other hosts are still arriving, and nine more are not too many.
+    // Failed authentications that other hosts saw before the unblock are still arriving, and nine
+    // new ones are not too many.
     world.pass(1);
     world.observe(2, auth_failures(source, 500, 0));
     world.pass(2);

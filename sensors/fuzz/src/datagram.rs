@@ -98,7 +98,8 @@ impl Shown {
     }
 }
 
-/// An upper bound on the findings that one datagram can cause.
+/// An upper bound on the findings that one datagram can cause. One finding for each rule would
+/// already be many.
 const MOST_FINDINGS: u64 = 16;
 
 fn udp(source: Ipv4Addr, target: Ipv4Addr, payload: &[u8]) -> Vec<u8> {

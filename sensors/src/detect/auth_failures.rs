@@ -337,9 +337,9 @@ impl Striker {
     }
 
     /// The index of the entry in which a failure is counted, which is created if necessary. If all
-    /// entries are taken, one that has been silent for an hour is evicted; for a failure at a
-    /// phone's port, any other entry may be. An evicted entry is merged into that of the further
-    /// accounts.
+    /// entries are taken, one that has been silent for an hour is evicted; a failure at a phone's
+    /// port may also evict any entry that is not at a phone's port. An evicted entry is merged into
+    /// that of the further accounts.
     fn index_for(&mut self, auth_failure: AuthFailure) -> Option<usize> {
         let account = Some(auth_failure.account);
         let named = self

@@ -365,8 +365,8 @@ impl BadRegistrations {
         self.proven.get_mut(&subject)
     }
 
-    /// Returns the entry of a known source. A new one starts with the failed authentications that
-    /// the source got as an unknown source.
+    /// Returns the entry of a known source. A new one starts with a copy of the source's entry in
+    /// the table of proven unknown sources, if it has one.
     fn known_at(&mut self, ends: AddressPair, facts: SourceFacts) -> Option<&mut Known> {
         let (source, victim) = ends;
         let pair = (

@@ -20,7 +20,8 @@ use super::protected::Neighbours;
 use super::{Ambiguity, Strength};
 use crate::policy::Policy;
 
-/// The upper bound on configured limits and factors.
+/// The upper bound on the configured limit per minute, on the tries at an attacked account, and on
+/// the factor for known sources.
 pub(super) const MAX_LIMIT: u32 = 1_000;
 /// The factor on the budget of a source whose address is proven, but which cannot be distinguished
 /// from a guesser yet.

@@ -5,8 +5,8 @@
 pub(crate) const COMES_BACK: u32 = 600;
 /// Requests that monitoring may send at once, beyond one a second.
 const AT_ONCE: u32 = 16;
-/// A source that has not come back is scanning once this many of its 64 address bits are set, which
-/// takes about 40 different addresses.
+/// A source that has not come back is scanning once this many of the 64 bits in `Probes::addresses`
+/// are set, which takes about 40 different addresses.
 const MANY: u32 = 30;
 /// The number of silent addresses that make a scan if they are the majority: when probed at once,
 /// and when probed slowly.

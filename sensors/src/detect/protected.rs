@@ -36,7 +36,7 @@ const MAX_UNREPORTED: usize = 4_096;
 const CAPACITY: usize = 65_536;
 /// The minimum number of phone slots that each pair takes.
 const MIN_SLOTS: usize = 4;
-/// The maximum number of phones. When it is reached, the list is cut back to seven eighths.
+/// The maximum number of phone slots. When it is reached, the list is cut back to seven eighths.
 const MAX_PHONES: usize = CAPACITY * MIN_SLOTS;
 /// The number of SIP ports that a trunk is assumed to use even before it is seen there. A block
 /// spares them too.

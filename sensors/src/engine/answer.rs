@@ -286,7 +286,8 @@ impl Engine {
         }
     }
 
-    /// Handles a response to a request without credentials, or to one that was not captured.
+    /// Handles a response to a request without credentials or with an invented nonce, or to one
+    /// that was not captured.
     fn answer_to_plain_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,

@@ -66,7 +66,8 @@ impl Binding {
         self.is_awaited && !self.presence.is_left_out
     }
 
-    /// Whether the phone has lapsed for a reason that is not its own.
+    /// Whether a lapse would say nothing about the phone, because its refresh may have been missed
+    /// or refused.
     fn is_exempted(&self, now: Timestamp) -> bool {
         self.presence.is_exempted && self.presence.unreachable_since(now).is_none()
     }

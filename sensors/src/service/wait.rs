@@ -5,7 +5,8 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// A peer counts as silent this long after the first unanswered request.
+/// A peer counts as silent this long after the first unanswered request at the earliest. A second
+/// request must have gone unanswered too.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
 /// A request that follows sooner may be the same packet, reported by a second sensor.
 pub(super) const APART: Duration = Duration::from_secs(1);

@@ -269,7 +269,8 @@ mod tests {
         }
     }
 
-    /// A hypervisor with two guests on a bridge, one guest outside it, and an unrelated device.
+    /// A hypervisor with two guests on a bridge, a VLAN device on that bridge, and an unrelated
+    /// device.
     fn hypervisor() -> Vec<Link> {
         vec![
             link(1, "lo", Kind::Loopback, 0),

@@ -19,7 +19,7 @@ use super::wire::TableRef;
 
 /// How long after its end an element may still be there: the caller's clock is not the kernel's.
 const CLOCK_SLACK: Duration = Duration::from_secs(5);
-/// The maximum number of times that everything is read again because rules changed meanwhile.
+/// The maximum number of attempts to read everything while no other program changes the rules.
 const MAX_READINGS: u32 = 8;
 
 /// What is known of the kernel's sets.

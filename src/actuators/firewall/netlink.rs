@@ -152,8 +152,8 @@ impl Netlink {
         }
     }
 
-    /// Changes many single addresses of each set in one atomic transaction. They must fit into one
-    /// message, whose attributes hold 64 KiB.
+    /// Changes many single addresses of each set in one atomic transaction. The addresses of each
+    /// step must fit into one message, whose attributes hold 64 KiB.
     pub(super) fn transact_many(
         &mut self,
         table_ref: TableRef<'_>,

@@ -174,8 +174,8 @@ async fn write_on(
     Ok(seen)
 }
 
-/// The path and body of a connection's next request. Requests are built in advance, since that
-/// would take CPU time from the measurement.
+/// The path and body of a connection's next request. Requests are built in advance, so that
+/// building them takes no CPU time from the measurement.
 fn request(
     number: u16,
     iteration: u16,

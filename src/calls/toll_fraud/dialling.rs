@@ -198,8 +198,8 @@ impl Reader {
         }
         self.known.is_e164 |= is_e164;
         let is_full = self.known.prefixes.len() >= TrunkPrefixes::MAX;
-        // Each change is an entry of the log, so a system with ever new prefixes may add only one
-        // an hour.
+        // Each change is an entry of the log, so once the list is full, only one new prefix an hour
+        // is accepted.
         if self.known.prefixes.contains(&prefix) || (is_full && now.since(self.known.at) < HOUR) {
             return;
         }

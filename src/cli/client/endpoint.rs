@@ -20,8 +20,8 @@ use crate::Failure;
 
 /// How long one address may take to accept a connection and finish the handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
-/// How many times a connection is attempted. While a host renews its certificate, the pinned file
-/// and the console's certificate differ for a moment.
+/// How many times a failed handshake with a pinned certificate is retried. While a host renews its
+/// certificate, the pinned file and the console's certificate differ for a moment.
 const RENEWAL_ATTEMPTS: usize = 20;
 const RENEWAL_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -58,8 +58,8 @@ impl Endpoint {
         })
     }
 
-    /// The host at a URL. Its certificate must be from a CA in the file `ca`, or else in the
-    /// system's store.
+    /// The host at a URL. Its certificate must be from a CA in the file `ca`. Without that file,
+    /// the system's CAs are used.
     pub fn remote(server: &str, ca: Option<&Path>) -> Result<Self, Failure> {
         let Url {
             is_plain,

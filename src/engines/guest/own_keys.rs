@@ -36,8 +36,8 @@ const DATA_FOLDERS: [&str; 7] = [
 /// In [`DATA_FOLDERS`], only files with one of these words in their names are read.
 const NAME_PARTS: [&str; 5] = ["pem", "key", "crt", "cer", "tls"];
 
-/// Replaces the TLS keys and SSH host keys of the copy in `volume`, so that it shares none with its
-/// original.
+/// Removes or replaces, in the copy in `volume`, the TLS keys and SSH host keys that Palisade has
+/// given its original.
 pub(crate) fn withhold_keys(volume: &Path) -> Result<(), Problem> {
     let files = ConfigFiles::open(volume)?;
     withhold_tls_keys(&files)?;

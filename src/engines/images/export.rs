@@ -28,7 +28,7 @@ const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Serialize, Deserialize)]
 struct Preamble {
-    /// The total size of the image's files. The importer uses it only to reserve space in advance.
+    /// The total size of the image's files. The importer uses it only to free space in advance.
     bytes: u64,
     launch: Launch,
 }

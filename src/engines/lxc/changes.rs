@@ -62,7 +62,8 @@ impl Watch {
         })
     }
 
-    /// Describes the first change since the watch began; `None` if nothing has changed.
+    /// Describes one change since the watch began, the first that is found; `None` if nothing has
+    /// changed.
     pub(crate) fn first_change(
         &self,
         volume: &Path,

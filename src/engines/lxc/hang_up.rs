@@ -62,8 +62,8 @@ pub(crate) struct AbandonedCommand {
 }
 
 impl AbandonedCommand {
-    /// Finds the commands of all engine services on this machine. Call it before starting a
-    /// command.
+    /// Finds the commands of all engine services on this machine. Call it before this service has
+    /// started any command.
     pub(crate) fn all() -> Vec<Self> {
         let is_lxc_attach = |process: &Process| {
             process

@@ -126,7 +126,7 @@ pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
     Record::edit(draft, |record| (record.id, record.is_clone) = (None, true))
 }
 
-/// Records a machine's present identity, if its volume has no record yet.
+/// Records a machine's present id and machine type, where its volume's record lacks them.
 pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     Record::edit(volume, |record| {
         record

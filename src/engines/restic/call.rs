@@ -35,8 +35,8 @@ const GRACE_PERIOD: Duration = Duration::from_secs(3);
 const PROGRESS_BYTES: u64 = 128 << 10;
 /// The processor time that counts as progress, in ticks of 10 ms.
 const PROGRESS_TICKS: u64 = 300;
-/// A folder with less free space than this counts as full. A little space is always left, since
-/// restic removes the files that it could not finish.
+/// A folder with less free space than this counts as full. The limit is above zero, since restic
+/// frees some space by removing the files that it could not finish.
 const FULL_BELOW_BYTES: u64 = 128 << 20;
 
 /// One call of restic.

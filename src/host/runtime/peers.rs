@@ -1,8 +1,8 @@
 //! The services that hosts provide to each other over the cluster port: certificates for joining
 //! hosts and members, the files that the log names, and log entries and chapters.
 //!
-//! The *authority* is the cluster's own CA. Hosts with a vote keep its key. Only the leader signs
-//! certificates, except for temporary ones while no host leads.
+//! The *authority* is the cluster's own CA. Hosts with a vote keep its key, but witnesses do not.
+//! Only the leader signs certificates, except for temporary ones while no host leads.
 
 pub(crate) mod authority;
 pub(crate) mod bulk;

@@ -42,7 +42,7 @@ pub(crate) struct SharedState {
     pub(crate) monitoring_counters: MonitoringCounters,
     /// Recent registrations at this host's telephone systems.
     pub(crate) registered: RecentRegistrations,
-    /// The number of recent registrations by country.
+    /// The number of addresses that have registered recently, by country.
     pub(crate) registered_from: watch::Sender<BTreeMap<Country, u32>>,
     pub(crate) checkpoint_status: Mutex<CheckpointStatus>,
     /// The failures of maintenance on saved states and old chapters, by the kind of work.

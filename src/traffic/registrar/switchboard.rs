@@ -45,8 +45,8 @@ struct Leg {
 }
 
 impl Switchboard {
-    /// Sets up the call of an INVITE, which [`Self::pass`] then forwards. Returns `None` if there
-    /// are too many calls.
+    /// Sets up the call of an INVITE, which [`Self::pass`] then forwards. Returns `None` if that
+    /// fails, for example because there are too many calls or the call already exists.
     pub(super) fn connect(
         &mut self,
         invite: &[u8],

@@ -18,7 +18,7 @@ const MEASURED: [&str; 5] = [
     "sent_bits_per_second",
 ];
 
-/// The server's history, requested from the host that never stores it; empty if it is unknown.
+/// The server's history, requested from the host that never has the server; empty if it is unknown.
 fn history(lab: &Lab) -> Vec<Value> {
     answer(lab, "/vps/pbx/history?step=minute")["items"]
         .as_array()

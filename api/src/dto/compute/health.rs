@@ -55,7 +55,8 @@ impl<'a> ComputeView<'a> {
             .filter(counts)
         {
             for server in &alert.servers {
-                // Skip an alert that a dead host has reported, since its cause may be over.
+                // While the server's host is inactive, skip the alerts that only a host can end,
+                // since their cause may be over.
                 if let Some((server, alerts)) = found.get_mut(&server.id)
                     && (alert.reporter.is_none() || self.is_active(server.place.host))
                 {

@@ -405,7 +405,8 @@ async fn fill_volume(
     send_archive(&visit, request, body).await
 }
 
-/// Sends the archive to the engine service. For an export the result is empty.
+/// Sends the archive to the engine service. The result is empty if the archive is a server's
+/// export, and not a machine's root file system.
 async fn send_archive(
     visit: &ServerAccess,
     request: ArchiveSession,

@@ -277,7 +277,8 @@ impl Probe {
         (has_waited && count >= LOST_AFTER_PROBES).then_some(since)
     }
 
-    /// Whether other evidence shows that the uplink works although the gateway is silent.
+    /// Whether the gateway's silence is no sign of a lost uplink, for example because traffic or
+    /// other hosts show that the uplink works.
     pub(super) fn is_outvoted(&self, now: Duration) -> bool {
         #[cfg(bug = "probe_outvotes_traffic")]
         if log_format::planted::is_on("probe_outvotes_traffic") {

@@ -55,8 +55,8 @@ impl Sessions {
         Some((&session.began, session.used_at))
     }
 
-    /// Records the use of sessions, ignoring those that are not open. Times in the future are not
-    /// accepted, since they would keep a session open for longer.
+    /// Records the use of sessions, ignoring those that are not open. A time in the future is
+    /// replaced by `now`, since it would keep a session open for longer.
     pub(super) fn note_uses(
         &self,
         SessionsUsed { mut sessions, at }: SessionsUsed,

@@ -291,7 +291,7 @@ pub(super) fn silence(
     Ok((is_silenced || silenced.seconds > 0).then(|| silenced.into()))
 }
 
-/// Ends an alert that is based on remembered failures.
+/// Ends an alert that is based on remembered events, rather than on a cause that still exists.
 pub(super) fn dismiss(
     model: &Model,
     host: HostId,

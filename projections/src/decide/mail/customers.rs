@@ -29,8 +29,8 @@ const MAX_TO_UNUSED_ADDRESS: usize = 5;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The minimum time between two mails about the same address.
 const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
-/// No attack mail to a customer is queued while this many mails wait. The rest of the queue is
-/// reserved for mails about accounts and for the provider.
+/// No attack mail, summary or mail about stale devices is queued for a customer while this many
+/// mails wait. The rest of the queue is reserved for mails about accounts and for the provider.
 const MAX_WAITING_BEFORE: usize = MAX_WAITING / 4;
 
 /// The users of a customer who get mails, and the mails that the customer was sent.

@@ -19,8 +19,9 @@ use crate::digest::{Canonical, CanonicalHasher};
 
 /// How long a failed authentication counts.
 pub const AUTH_FAILURE_WINDOW: Duration = Duration::from_secs(60);
-/// The maximum number of sources. Proven sources cannot be forged, so they are real machines. Among
-/// the unproven sources, the one that has been quiet longest is evicted.
+/// The maximum number of sources. Proven sources cannot be forged, so they are real machines. The
+/// unproven source that has been quiet longest is evicted first. A proven source is evicted only
+/// for another proven one.
 pub const MAX_FAILING_SOURCES: usize = 65_536;
 
 const WINDOW_SECONDS: u64 = AUTH_FAILURE_WINDOW.as_secs();

@@ -85,8 +85,8 @@ impl Feed {
         self.file.as_ref().filter(|file| now < self.until(file))
     }
 
-    /// When a file expires. It stays valid for two fetch intervals, even if the subscription says
-    /// less.
+    /// When a file expires. It stays valid for twice the shortest pause between fetches, even if
+    /// the subscription says less.
     pub fn until(&self, file: &FeedFile) -> Timestamp {
         file.at.after(self.lasts.max(self.least_pause() * 2))
     }

@@ -1,4 +1,5 @@
-//! Data that a customer writes is not trusted, and counts against the customer's quota.
+//! Data that a customer writes is not trusted, and a customer is charged for the resources that it
+//! uses.
 
 use std::time::Duration;
 

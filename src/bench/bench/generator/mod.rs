@@ -179,7 +179,7 @@ pub(crate) struct Generator {
     /// Records made so far.
     made: u64,
     attack_packets: u64,
-    /// The index of the next attacker.
+    /// A counter from which the next attacker is chosen.
     turn: u64,
     calls: u64,
     /// The guesses that are left for each attacker who stops after nine.
@@ -505,7 +505,7 @@ impl Generator {
         place + 1 + self.packets_in(micros)
     }
 
-    /// Records the true role of a message's source.
+    /// Records the true role of a message's source, and counts its bad registrations.
     fn note(&mut self, due: &Due, place: u64) {
         let now = self.time(place);
         let Settings {

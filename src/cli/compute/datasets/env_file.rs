@@ -19,8 +19,8 @@ pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
     parse(&text).map_err(unusable)
 }
 
-/// Removes the password from `variables` and returns it, leaving only the access keys. A file that
-/// was written for restic itself also names the repository.
+/// Removes the password and the repository from `variables`, so that only the access keys remain,
+/// and returns the password. A file that was written for restic itself has both.
 pub(crate) fn take_password(variables: &mut BTreeMap<String, String>) -> Option<String> {
     variables.remove("RESTIC_REPOSITORY");
     variables.remove("RESTIC_PASSWORD")

@@ -143,7 +143,8 @@ impl<'a> Incoming<'a> {
         unpacker.add(&entry, &mut self.archive)
     }
 
-    /// Writes a file beside the guest's root folder. The entry's metadata is ignored.
+    /// Writes a file at the top of the volume, outside the guest's own file system. The entry's
+    /// metadata is ignored.
     fn add_top_file(
         &mut self,
         entry: &Entry,

@@ -110,7 +110,8 @@ pub(crate) struct PortRules {
     pub(super) is_needed: bool,
     /// The names of the chains that are attached to the port.
     pub(super) hooked: Vec<String>,
-    /// The comment of these chains, which identifies this version of the rules.
+    /// The comment of these chains: a digest of the rules, which distinguishes them from all
+    /// others.
     pub(super) stamp: String,
     text: String,
     /// A variant without the inbound rules, for a kernel that rejects them.

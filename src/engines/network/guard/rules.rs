@@ -22,7 +22,7 @@ const PRIVATE: [&str; 6] = [
 ];
 const FLOW_SET: &str = "size 65536; flags dynamic,timeout; timeout 5m;";
 const REPORT_SET: &str = "size 16384; flags dynamic,timeout; timeout 1h; gc-interval 1m;";
-/// The rate at which dropped packets of one guest are recorded.
+/// The rate at which new kinds of dropped packets of one guest are recorded.
 const RATE_LIMIT: &str = "limit rate 16/hour burst 16 packets";
 
 /// The commands that remove a table. Adding it first lets its deletion succeed.

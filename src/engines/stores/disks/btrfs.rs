@@ -174,8 +174,8 @@ impl Disks for BtrfsDisks {
     }
 
     fn scrub(&self, is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
-        // Sync first, since a scrub reads only committed data. A scrub keeps running if its service
-        // is killed.
+        // Sync first, since a scrub reads only committed data. Then cancel any earlier scrub, which
+        // keeps running if its service was killed.
         File::open(&self.folder)
             .and_then(|file| Ok(rustix::fs::syncfs(file)?))
             .failed_to("sync the pool")?;

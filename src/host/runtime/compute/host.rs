@@ -85,7 +85,8 @@ pub(crate) struct EngineHost {
     pub(super) host: Arc<HostHandle>,
     pub(super) client: Client,
     pub(super) secrets: Arc<dyn Secrets>,
-    /// The networks in which a repository's server may be.
+    /// The settings for outgoing requests, such as those to a repository or a CA. They name the
+    /// private networks that may be reached, and the certificates to trust.
     pub(super) outside: Outside,
     lease_seconds: u32,
     pub(super) long_lease_seconds: u32,

@@ -22,7 +22,7 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 const FENCE_KEY: &str = "fence key";
 /// How often the pings are checked, and how often the agent is asked while it watches a server.
 const BUSY_INTERVAL: Duration = Duration::from_millis(200);
-/// How often the agent is asked while it watches no server.
+/// How often the agent is asked while it watches no server, or only servers in the mode `Replace`.
 const QUIET_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the reports of one round may take. The next round repeats those that are lost.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -855,7 +855,8 @@ impl FirewallWorker {
         let Some(firewall) = self.firewall.as_mut() else {
             return;
         };
-        // An error does not count as a failure here, since the table may change while it is read.
+        // The table may change while it is read, so an error leads to a repair and is not reported
+        // as a failure.
         if !firewall.is_intact().unwrap_or(false) {
             if self.repairs.repair(now) {
                 tracing::info!("the firewall's table was changed from outside");

@@ -37,8 +37,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a host must have had a leader before it treats an unknown server as deleted.
 const CATCHING_UP: Duration = Duration::from_secs(5);
-/// The store may use at most its disk's space divided by this number, since the log needs that disk
-/// too.
+/// The store may use at most the available space divided by this number, since the log needs the
+/// disk too. The available space is the disk's free space plus the store's own size.
 const PARTS_OF_THE_DISK: u64 = 4;
 
 pub(crate) struct CallTask {

@@ -15,7 +15,7 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const INTERVAL: Duration = Duration::from_secs(10);
-/// How many addresses one round probes. The limit keeps a host at about one frame a second.
+/// How many addresses one round probes, so that a host sends at most about one frame a second.
 const ADDRESSES_PER_ROUND: usize = 4;
 
 pub(crate) struct ConflictTask {

@@ -68,7 +68,8 @@ const UNCHECKED_BOOT: Duration = Duration::from_secs(10);
 struct Watched {
     watch: Watch,
     check: Option<HealthCheckSetting>,
-    /// The port at which the server has answered OPTIONS, if the log does not have that port yet.
+    /// The port of a pending OPTIONS request to a server that has no health check in the log yet.
+    /// If the server answers, the port is reported to the log.
     new_port: Option<u16>,
     /// Whether a run has ended on this host, which shows that the present one did not arrive by a
     /// live move.

@@ -336,7 +336,7 @@ pub(super) fn may_ask(system: SocketAddr, sip_ports: &[PortRange]) -> Result<(),
     Ok(())
 }
 
-/// How many more requests a host may have sent under its rate limit.
+/// The rate limit for the requests that are sent on one host's behalf.
 #[derive(Debug, Default)]
 struct Allowance {
     used: u32,

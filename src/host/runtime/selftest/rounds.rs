@@ -113,7 +113,7 @@ pub(super) async fn test(
     Ok(tested.collect())
 }
 
-/// Drops all sources, and returns the first error.
+/// Drops the packets of each source. Stops at the first error, and returns it.
 async fn drop_all(
     actions: &mut impl TestActions,
     sources: &BTreeSet<SocketAddr>,

@@ -27,8 +27,8 @@ pub(super) struct BridgeSensor {
     pub(super) is_over: Arc<AtomicBool>,
 }
 
-/// The bridges to watch. Those with port forwards come first, since no other sensor sees that
-/// traffic.
+/// The bridges to watch. Those with port forwards come first, since no other sensor judges the
+/// forwarded traffic.
 fn wanted(compute: &Compute, host: HostId) -> Vec<String> {
     let local_servers = compute
         .forwards()

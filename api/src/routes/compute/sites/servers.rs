@@ -256,8 +256,9 @@ fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
         .collect()
 }
 
-/// Copies a source's allowlist into this cluster's, whose blocks apply to its servers from now on.
-/// Returns the number of new entries, and the last refusal. An existing entry keeps its expiry.
+/// Copies a source's allowlist into this cluster's, since this cluster's blocks apply to the
+/// source's servers from now on. Returns the number of new entries, and the last refusal. An
+/// existing entry keeps its expiry.
 async fn allow_as_source_does(
     app: &App,
     write: &IdempotentWrite,

@@ -39,8 +39,9 @@ impl Compute {
     }
 
     /// The host to which a replication job copies a server: the job's target, or the server's
-    /// former host while the server runs on that target. A substitute host is used if the target
-    /// was removed, or if the former host cannot receive a copy.
+    /// former host while the server runs on that target. A substitute is used if the server has
+    /// come from the host so chosen and that host cannot receive a copy, or if the target was
+    /// removed.
     pub fn copy_host(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
         if let Destination::AnyHost(_) = plan.schedule.destination {
             return self.kept_target(plan, server);

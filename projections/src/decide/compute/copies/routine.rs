@@ -109,7 +109,7 @@ impl Compute {
 
     /// The given servers whose next copy can be a routine copy, which needs no task.
     fn routine_among(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
-        // A move to a better target can wait, so it does not queue behind a full copy.
+        // A change to a better target can wait, so it does not queue behind a full copy.
         let mut new_targets = if self.has_full_replication() {
             MAX_NEW_TARGETS
         } else {

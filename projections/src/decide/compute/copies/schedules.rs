@@ -41,7 +41,7 @@ impl<'a> Rules<'a> {
             .map(|()| plan)
     }
 
-    /// Refuses a caller who lacks access to any of the selected servers.
+    /// Refuses a caller who does not have access to all of the selected servers.
     fn require_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
         let reaches_all = match selection {
             Selection::All => self.rights.reaches_all(),

@@ -39,7 +39,7 @@ impl Compute {
 
     /// Limits the disk of a customer's new container to the size that the quota counts for it. The
     /// limit may exceed a small pool, and then reserves nothing there. A restore gets no limit,
-    /// which might stop the existing server from working.
+    /// because it brings back an existing server, which a limit might stop from working.
     pub(in crate::decide::compute) fn limit_new_disk(
         &self,
         spec: &mut ServerSpec,

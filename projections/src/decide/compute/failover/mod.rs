@@ -3,7 +3,7 @@
 //! A server must never be on the network twice. So a takeover waits until the old host has stopped
 //! the server or its lease has ended, unless an administrator forces it. A *standby* is a host that
 //! could take a server over. A lease is *waived* where it would enable no failover. A server is
-//! *armed* if its gateway renews its lease instead of the majority; a standby then has to *claim*
+//! *armed* if its gateway can renew its lease without the majority; a standby then has to *claim*
 //! it on the guest network.
 
 mod alone;

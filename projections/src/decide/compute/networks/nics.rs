@@ -458,7 +458,8 @@ impl Rules<'_> {
         ))
     }
 
-    /// Refuses a MAC address that is invalid for a NIC, or that another server has.
+    /// Refuses a MAC address that is invalid for a NIC, or that a host, a router or another server
+    /// has.
     pub(in crate::decide::compute) fn check_mac(
         &self,
         mac: Mac,

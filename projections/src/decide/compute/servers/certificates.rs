@@ -195,8 +195,8 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Refuses a caller who lacks access to any customer, since the ACME account can validate the
-    /// names of all.
+    /// Requires the privilege to edit settings and access to all customers, since the ACME account
+    /// can validate the names of all.
     fn require_all_names(&self) -> Result<(), Refused> {
         self.rights
             .require(Privilege::SettingsEdit)

@@ -113,8 +113,8 @@ impl Rules<'_> {
     }
 
     /// The options of a restored server. A customer must not regain what the provider has taken
-    /// away since the backup, so the options of the `present` server apply. Without one, the
-    /// address filter is on.
+    /// away since the backup, so the options that the provider controls are taken from the
+    /// `present` server. Without such a server, the address filter is on.
     pub(super) fn restored_options(
         &self,
         then: &ServerSpec,

@@ -45,7 +45,7 @@ pub struct KeptServer {
 }
 
 /// How far the removal of a customer has come. The record is dropped when the return or the erasure
-/// is complete.
+/// is complete, and also when the removal is cancelled or the customer is purged during `Removing`.
 ///
 /// ```text
 /// Removing ──> Removed ──undelete──> Returning

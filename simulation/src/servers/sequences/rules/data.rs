@@ -112,7 +112,7 @@ impl World {
         self.judge.writes.release(named, &kept)
     }
 
-    /// Gives up a recovery point of left-behind data, since a user has seen it.
+    /// Gives up the data of any recovery point that a user has looked at, for example by a restore.
     pub(in crate::servers::sequences) fn give_up_left_behind(
         &mut self,
         side: Side,

@@ -45,7 +45,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(MAX_GRACE as u64 + 300);
 /// How often the log is read while a snapshot is awaited.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How often the source gets a keepalive while a snapshot is awaited.
+/// How often the source gets a keepalive while a snapshot is awaited, and how often an open
+/// connection checks that its source is still paired.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The most failbacks that one request names.
 const MAX_FAILBACKS: usize = 3_000;

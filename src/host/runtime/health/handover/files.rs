@@ -32,7 +32,7 @@ pub(super) struct FileSelection {
 #[derive(Default)]
 struct SyncState {
     /// When the other host was last asked, by the monotonic clock.
-    /// `tries` counts the requests that have not finished the handover.
+    /// `tries` counts the requests so far, which lengthen the pause until the handover is finished.
     asked_at: Option<Duration>,
     tries: u32,
     metrics_at: Option<Duration>,
