@@ -50,8 +50,9 @@ fn main() {
 
 /// Options that make the program smaller.
 fn linker_options() -> Vec<&'static str> {
-    let is = |variable, value| env::var(variable).is_ok_and(|found| found == value);
-    if !is("TARGET", "x86_64-unknown-linux-gnu") || !is("HOST", "x86_64-unknown-linux-gnu") {
+    let env_is = |variable, value| env::var(variable).is_ok_and(|found| found == value);
+    if !env_is("TARGET", "x86_64-unknown-linux-gnu") || !env_is("HOST", "x86_64-unknown-linux-gnu")
+    {
         return Vec::new();
     }
     let mut options = Vec::new();
@@ -59,7 +60,7 @@ fn linker_options() -> Vec<&'static str> {
         options.push("-z,pack-relative-relocs");
     }
     // Functions with the same code become one, which would give backtraces wrong names.
-    if is("PROFILE", "release") && is("DEBUG", "false") && links_with_lld() {
+    if env_is("PROFILE", "release") && env_is("DEBUG", "false") && links_with_lld() {
         options.push("--icf=all");
     }
     options
@@ -81,9 +82,9 @@ fn glibc_version() -> Option<[u32; 2]> {
 
 /// Also has Cargo run this script again when the answer may have changed.
 fn watched_commit() -> Option<String> {
-    let moves =
+    let reflog =
         git(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|path| Path::new(path).exists());
-    for path in SOURCES.into_iter().chain(moves.as_deref()) {
+    for path in SOURCES.into_iter().chain(reflog.as_deref()) {
         println!("cargo::rerun-if-changed={path}");
     }
     let commit = git(&["rev-parse", "--short=12", "HEAD"])?;

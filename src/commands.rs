@@ -260,9 +260,9 @@ fn import_to_allow(import: clap::Command) -> clap::Command {
 /// Runs the command line of this process.
 pub(crate) fn run() -> ExitCode {
     palisade::panics::abort_on_panic();
-    let ended = work().unwrap_or_else(|| dispatch(parse()?));
-    output::end(ended.is_ok());
-    match ended {
+    let result = work().unwrap_or_else(|| dispatch(parse()?));
+    output::end(result.is_ok());
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             failure.print();
@@ -291,12 +291,12 @@ fn program() -> clap::Command {
 /// Builds the clap tree like [`program`], but adds examples and options only to the wanted
 /// commands. Adding them to all would take much of a command's run time.
 fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
-    fn complete(command: clap::Command, above: &str) -> clap::Command {
-        let path = format!("{above} {}", command.get_name());
+    fn complete(command: clap::Command, parent_path: &str) -> clap::Command {
+        let path = format!("{parent_path} {}", command.get_name());
         let command = help::name_the_object(command, path.trim());
         let command = help::add_examples(options::add_missing(command, path.trim()), path.trim());
         vocabulary::add_aliases(command, path.trim())
-            .mut_subcommands(|below| complete(below, &path))
+            .mut_subcommands(|subcommand| complete(subcommand, &path))
     }
     let program = Arguments::command().mut_subcommands(|command| {
         if is_wanted(&command) {
@@ -319,11 +319,11 @@ fn program_for(words: &[OsString]) -> clap::Command {
 
 /// Reads the command and its output format. Ends the process for a help text or a wrong usage.
 fn parse() -> Result<Command, Failure> {
-    let mut words = std::env::args_os();
-    let name = words.next();
-    let words = Vec::from_iter(words);
-    let program = program_for(&words);
-    let line = options::Line::read(&program, &words);
+    let mut arguments = std::env::args_os();
+    let name = arguments.next();
+    let arguments = Vec::from_iter(arguments);
+    let program = program_for(&arguments);
+    let line = options::Line::read(&program, &arguments);
     if let Some(advice) = line.wrong_verb() {
         return Err(Failure::Usage(advice));
     }

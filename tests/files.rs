@@ -15,7 +15,7 @@ const SKIPPED: &[&str] = &[
     "test-results",
 ];
 
-pub(crate) fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
+pub(crate) fn files(folder: &Path, extensions: &[&str], found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).expect("list a folder of the project") {
         let path = entry.expect("read a folder's entry").path();
         let name = path
@@ -24,11 +24,11 @@ pub(crate) fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
             .unwrap_or_default()
             .to_owned();
         if path.is_dir() && !SKIPPED.contains(&name.as_str()) {
-            files(&path, endings, found);
+            files(&path, extensions, found);
         } else if path
             .extension()
-            .and_then(|ending| ending.to_str())
-            .is_some_and(|ending| endings.contains(&ending))
+            .and_then(|extension| extension.to_str())
+            .is_some_and(|extension| extensions.contains(&extension))
         {
             found.push(path);
         }

@@ -31,12 +31,12 @@ pub(crate) fn make_counter(folder: &Path) -> [PathBuf; 2] {
         "umask 022; cp sector counter.raw; chmod a+r counter.raw; truncate -s 1M counter.raw
         head -c 3M /dev/urandom >>counter.raw; truncate -s 32M counter.raw; mkdir cd; cp sector cd
         xorriso -as mkisofs -quiet -o counter.iso -b sector -no-emul-boot -boot-load-size 1 cd";
-    let made = Command::new("sh")
+    let output = Command::new("sh")
         .args(["-ec", script])
         .current_dir(folder)
         .output()
         .unwrap();
-    assert!(made.status.success(), "{made:?}");
+    assert!(output.status.success(), "{output:?}");
     ["counter.raw", "counter.iso"].map(|name| folder.join(name))
 }
 
@@ -67,8 +67,8 @@ pub(crate) fn is_running(folder: &Path) -> bool {
 
 /// The count of the program in this QEMU, and the mark of its boot.
 pub(crate) fn count(folder: &Path) -> Option<(u64, u64)> {
-    let words = monitor(folder, "xp /2wu 0x7e00")?;
-    let mut numbers = words
+    let dump = monitor(folder, "xp /2wu 0x7e00")?;
+    let mut numbers = dump
         .split_whitespace()
         .skip(1)
         .filter_map(|word| word.parse().ok());

@@ -140,8 +140,8 @@ impl App {
 
     /// Charges an action to the rate limits of a user and the user's customers. Returns `false` if
     /// a limit is reached.
-    pub(crate) fn take(&self, act: LimitedAction, user: UserId, customers: &[String]) -> bool {
-        lock(&self.rate_limiter).take_for(act, Some(user), customers, self.clock())
+    pub(crate) fn take(&self, action: LimitedAction, user: UserId, customers: &[String]) -> bool {
+        lock(&self.rate_limiter).take_for(action, Some(user), customers, self.clock())
     }
 
     /// Counts a connection that found no free slot, and logs a warning once a minute.

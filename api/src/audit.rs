@@ -52,9 +52,9 @@ pub fn lines(
     sealed: LogIndex,
     pseudonyms: Option<&Pseudonyms>,
 ) -> String {
-    let ended = |record| match pseudonyms {
+    let terminated_line = |record| match pseudonyms {
         Some(pseudonyms) => line(format, &pseudonyms.apply(record), sealed) + "\n",
         None => line(format, &record, sealed) + "\n",
     };
-    records.into_iter().map(ended).collect()
+    records.into_iter().map(terminated_line).collect()
 }

@@ -46,8 +46,8 @@ impl AuditQueue {
         self.waiting.push_front(note);
     }
 
-    pub(crate) fn note_use(&mut self, used: TokenUse) {
-        self.uses.insert(used.token, used);
+    pub(crate) fn note_use(&mut self, token_use: TokenUse) {
+        self.uses.insert(token_use.token, token_use);
     }
 
     /// Takes the next command that is due.
@@ -58,11 +58,11 @@ impl AuditQueue {
             self.uses_due = self.uses.is_empty().then_some(now + MINUTE);
             return Some(CommandBody::account(ApiTokensUsed { uses }));
         }
-        let counted = self
+        let overflow_note = self
             .overflow
             .take_if(|(_, due)| *due <= now)
             .map(|(note, _)| note);
-        counted
+        overflow_note
             .or_else(|| self.waiting.pop_front())
             .map(CommandBody::account)
     }

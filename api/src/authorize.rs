@@ -123,8 +123,12 @@ pub(crate) async fn authenticate(
     if is_open(app, permission, request) {
         return Ok(None);
     }
-    let unknown = || ApiError::new(Code::Unauthenticated, advice(permission));
-    let (kind, id, session) = match app.auth.identify(&request.headers).ok_or_else(unknown)? {
+    let unauthenticated = || ApiError::new(Code::Unauthenticated, advice(permission));
+    let (kind, id, session) = match app
+        .auth
+        .identify(&request.headers)
+        .ok_or_else(unauthenticated)?
+    {
         // The local token is only accepted locally, since every backup of a running host holds it.
         PresentedSecret::LocalToken(_)
             if !request.connection.is_local || is_proxied(&request.headers) =>
@@ -134,7 +138,9 @@ pub(crate) async fn authenticate(
         }
         PresentedSecret::LocalToken(id) => (CredentialKind::LocalToken, id, None),
         PresentedSecret::Session(key) => {
-            let session = auth::resume::find(app, key.id).await.ok_or_else(unknown)?;
+            let session = auth::resume::find(app, key.id)
+                .await
+                .ok_or_else(unauthenticated)?;
             (session.kind, key.id, Some((key, session)))
         }
         PresentedSecret::ApiToken(id, hash) => {
@@ -213,7 +219,7 @@ pub(crate) fn check_freshness(
         Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | ServerRead)
     ) || (matches!(permission, Permission::HasInOwn(_))
         && !caller.rights.reaches(projections::decide::SYSTEM))
-        || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));
+        || PERSONAL_PATHS.iter().any(|prefix| path.starts_with(prefix));
     if is_personal
         && caller.rights.token.is_some()
         && app.ports.reads.cluster().staleness >= STALE_AFTER

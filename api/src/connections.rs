@@ -45,11 +45,11 @@ impl<K: Ord> Default for OwnerSlots<K> {
 }
 
 impl<K: Ord + Clone> OwnerSlots<K> {
-    /// Takes a slot; `None` if the owner has `most` already.
-    pub fn take(&self, owner: K, most: usize) -> Option<OwnerSlot<K>> {
+    /// Takes a slot; `None` if the owner has `limit` already.
+    pub fn take(&self, owner: K, limit: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let count = taken.get(&owner).copied().unwrap_or_default();
-        if most <= count {
+        if limit <= count {
             return None;
         }
         taken.insert(owner.clone(), count + 1);
@@ -59,15 +59,16 @@ impl<K: Ord + Clone> OwnerSlots<K> {
         })
     }
 
-    /// Takes one of `all` slots for the owner in `owners` that has the fewest. An owner gets up to
-    /// `most`, and only while it has fewer than are free, so that busy owners leave some to others.
-    pub fn take_share(&self, owners: &[K], most: usize, all: usize) -> Option<OwnerSlot<K>> {
+    /// Takes one of `total` slots for the owner in `owners` that has the fewest. An owner gets up
+    /// to `limit`, and only while it has fewer than are free, so that busy owners leave some to
+    /// others.
+    pub fn take_share(&self, owners: &[K], limit: usize, total: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        let free = all.saturating_sub(taken.values().sum());
-        let counted = owners
+        let free = total.saturating_sub(taken.values().sum());
+        let counts = owners
             .iter()
             .map(|owner| (taken.get(owner).copied().unwrap_or_default(), owner));
-        let (count, owner) = counted.min().filter(|(count, _)| *count < most.min(free))?;
+        let (count, owner) = counts.min().filter(|(count, _)| *count < limit.min(free))?;
         taken.insert(owner.clone(), count + 1);
         Some(OwnerSlot {
             taken: Arc::clone(&self.taken),

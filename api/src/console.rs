@@ -120,10 +120,10 @@ pub(crate) fn answer(
 
 fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(ConsoleFile, Encoding)> {
     // A compressed file is an encoding of its original, and has no path of its own.
-    let is_twin = [Encoding::Brotli, Encoding::Gzip]
+    let is_compressed_name = [Encoding::Brotli, Encoding::Gzip]
         .iter()
         .any(|encoding| name.ends_with(encoding.suffix()));
-    if name.is_empty() || is_twin {
+    if name.is_empty() || is_compressed_name {
         return None;
     }
     let accepted = headers
@@ -133,9 +133,9 @@ fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(Console
     let acceptable = Encoding::ALL
         .into_iter()
         .filter(|encoding| accepts(accepted, *encoding));
-    let mut forms = acceptable
+    let mut variants = acceptable
         .filter_map(|encoding| Some((files(&[name, encoding.suffix()].concat())?, encoding)));
-    forms
+    variants
         .next()
         .or_else(|| Some((unpack(files, name)?, Encoding::Identity)))
 }
@@ -158,13 +158,13 @@ fn unpack(files: ConsoleFiles, name: &str) -> Option<ConsoleFile> {
 fn accepts(header: &str, encoding: Encoding) -> bool {
     let is_named = header.split(',').any(|item| {
         let mut parts = item.split(';').map(str::trim);
-        let is_it = parts
+        let is_this_encoding = parts
             .next()
             .is_some_and(|name| name.eq_ignore_ascii_case(encoding.name()));
         let weight = parts
             .find_map(|part| part.strip_prefix("q="))
             .map_or(Ok(1.0), str::parse::<f32>);
-        is_it && weight.is_ok_and(|weight| weight > 0.0)
+        is_this_encoding && weight.is_ok_and(|weight| weight > 0.0)
     });
     is_named || encoding == Encoding::Identity
 }
@@ -174,7 +174,7 @@ fn respond(
     encoding: Encoding,
     name: &str,
     cache: &'static str,
-    asked: &HeaderMap,
+    request_headers: &HeaderMap,
 ) -> Response {
     // Every encoding of a file has its own bytes, hence its own tag.
     let tag = entity_tag::of(&file.sha256);
@@ -182,7 +182,7 @@ fn respond(
         Cow::Borrowed(bytes) => bytes.into(),
         Cow::Owned(bytes) => bytes.into(),
     });
-    if entity_tag::is_known(asked, &tag) {
+    if entity_tag::is_known(request_headers, &tag) {
         response = Response::new(Vec::new().into());
         *response.status_mut() = StatusCode::NOT_MODIFIED;
     }
@@ -220,7 +220,7 @@ fn add_security_headers(headers: &mut HeaderMap) {
 
 /// The media type for a file's extension. Browsers are told not to sniff it.
 fn media_type(name: &str) -> &'static str {
-    match name.rsplit_once('.').map(|(_, ending)| ending) {
+    match name.rsplit_once('.').map(|(_, extension)| extension) {
         Some("html") => "text/html; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",

@@ -44,14 +44,14 @@ fn check_role(app: &App) -> Result<(), ApiError> {
 pub(crate) async fn seal_password(
     app: &App,
     user: UserId,
-    new: String,
+    new_password: String,
 ) -> Result<Sealed, ApiError> {
     check_role(app)?;
-    password::check_length(&new)?;
+    password::check_length(&new_password)?;
     let stored = app
         .auth
         .hasher
-        .store(new, auth::generate(&app.ports.random)?)
+        .store(new_password, auth::generate(&app.ports.random)?)
         .await?;
     Ok(app
         .ports
@@ -77,7 +77,7 @@ pub(crate) async fn seal_seed(
 pub(crate) async fn check_password(
     app: &App,
     user: Option<&User>,
-    typed: String,
+    entered_password: String,
 ) -> Result<Option<SecretId>, ApiError> {
     let (key, stored) = match user
         .filter(|user| user.is_active())
@@ -92,7 +92,7 @@ pub(crate) async fn check_password(
         ),
         None => (None, Vec::new()),
     };
-    let is_right = app.auth.hasher.matches(typed, &stored).await?;
+    let is_right = app.auth.hasher.matches(entered_password, &stored).await?;
     Ok(if is_right { key } else { None })
 }
 
@@ -102,10 +102,10 @@ pub(crate) async fn reauthenticate(
     user: &User,
     from: IpAddr,
     field: &str,
-    typed: String,
+    entered_password: String,
 ) -> Result<(), ApiError> {
     app.auth.admit(from, Some(&user.profile.email))?;
-    let key = check_password(app, Some(user), typed).await?;
+    let key = check_password(app, Some(user), entered_password).await?;
     key.ok_or_else(|| ApiError::invalid_field(field, "this is not your password"))?;
     reset_back_off(app, user, from, Some(&user.profile.email));
     Ok(())
@@ -129,7 +129,7 @@ pub(crate) async fn check_factor(
     user: &User,
     code: Option<String>,
 ) -> Result<Factor, ApiError> {
-    let Some(held) = &user.totp else {
+    let Some(second_factor) = &user.totp else {
         return Ok(Factor::None);
     };
     let code = code.ok_or_else(|| {
@@ -140,13 +140,13 @@ pub(crate) async fn check_factor(
         ApiError::new(Code::SecondFactorRequired, advice)
     })?;
     let hash = totp::recovery_hash(&code);
-    if held.recovery_codes.contains(&hash) {
+    if second_factor.recovery_codes.contains(&hash) {
         return Ok(Factor::RecoveryCode(hash));
     }
     let seed = app
         .ports
         .secrets
-        .open(held.seed.clone(), purpose("seed", user.id))
+        .open(second_factor.seed.clone(), purpose("seed", user.id))
         .await?;
     if let Some(step) = totp::step_of(&seed, &code, app.ports.reads.now()) {
         return Ok(Factor::Step(step));
@@ -174,12 +174,15 @@ pub(crate) async fn report(app: &App, command: CommandBody) -> Result<LogIndex, 
 }
 
 /// Generates a password link. Returns its record for the log, and its secret.
-pub(crate) fn generate_link(app: &App, life: Duration) -> Result<(PasswordLink, String), ApiError> {
+pub(crate) fn generate_link(
+    app: &App,
+    lifetime: Duration,
+) -> Result<(PasswordLink, String), ApiError> {
     let secret = auth::random_text(&app.ports.random)?;
     Ok((
         PasswordLink {
             hash: link_hash(&secret),
-            until: app.ports.reads.now().after(life),
+            until: app.ports.reads.now().after(lifetime),
         },
         secret,
     ))
@@ -190,6 +193,6 @@ pub(crate) fn link_hash(secret: &str) -> [u8; 32] {
 }
 
 /// The text that binds a ciphertext to its user. A stored secret decrypts only with the same text.
-fn purpose(what: &str, user: UserId) -> String {
-    format!("{what} of {user}")
+fn purpose(secret_kind: &str, user: UserId) -> String {
+    format!("{secret_kind} of {user}")
 }

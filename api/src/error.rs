@@ -405,12 +405,12 @@ impl From<NoRandomness> for ApiError {
 /// The message after the name of its field or parameter. A field within a member is named alone.
 fn without_name(problem: &Problem) -> Option<&str> {
     let name = problem.field.as_deref().or(problem.parameter.as_deref())?;
-    let (named, reason) = problem
+    let (prefix, reason) = problem
         .brief
         .as_deref()
         .unwrap_or(&problem.detail)
         .split_once(": ")?;
-    (name == named || name.strip_suffix(named)?.ends_with('.')).then_some(reason)
+    (name == prefix || name.strip_suffix(prefix)?.ends_with('.')).then_some(reason)
 }
 
 /// The rules' `source` is an `address` in this API, also within the items of a batch.

@@ -234,7 +234,7 @@ impl AcceptLoop {
         S::Error: std::error::Error + Send + Sync,
     {
         // Local clients have separate slots, so that remote ones cannot block the command line.
-        let [local, remote_permits] =
+        let [local_permits, remote_permits] =
             [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
         let slots = OwnerSlots::default();
         let mut spare_slots = SpareSlots::default();
@@ -247,19 +247,23 @@ impl AcceptLoop {
                 continue;
             };
             let is_local = app.ports.reads.is_own_address(remote.ip().to_canonical());
-            let permit =
-                Arc::clone(if is_local { &local } else { &remote_permits }).try_acquire_owned();
+            let permit = Arc::clone(if is_local {
+                &local_permits
+            } else {
+                &remote_permits
+            })
+            .try_acquire_owned();
             let slot = slots.take(
                 (is_local, SourcePrefix::of(remote.ip())),
                 self.limits.connections_per_address,
             );
-            let held = permit.ok().zip(slot);
-            let spare_slot = if held.is_none() && is_local {
+            let regular_slot = permit.ok().zip(slot);
+            let spare_slot = if regular_slot.is_none() && is_local {
                 spare_slots.take(self.limits.spare_connections)
             } else {
                 None
             };
-            if held.is_none() && spare_slot.is_none() {
+            if regular_slot.is_none() && spare_slot.is_none() {
                 app.count_refused(remote);
                 continue;
             }
@@ -267,20 +271,20 @@ impl AcceptLoop {
             let service = service.clone();
             let app = Arc::clone(&app);
             tokio::spawn(CONNECTION.scope((), async move {
-                let _held = held;
-                let known = Connection {
+                let _slot_guard = regular_slot;
+                let connection = Connection {
                     remote,
                     is_local,
                     disconnect: Arc::new(Notify::new()),
                     spare_slot: spare_slot.clone(),
                     stall_exemption: StallExemption::default(),
                 };
-                let served = accept_loop.accept_tls(socket, known, service);
+                let serving = accept_loop.accept_tls(socket, connection, service);
                 let Some(spare_slot) = spare_slot else {
-                    return served.await;
+                    return serving.await;
                 };
                 tokio::select! {
-                    () = served => {}
+                    () = serving => {}
                     () = spare_slot.evicted() => {}
                 }
                 if !spare_slot.is_kept() {
@@ -289,11 +293,11 @@ impl AcceptLoop {
             }));
         }
         drop(listener);
-        let all = u32::try_from(self.limits.connections).unwrap_or(u32::MAX);
+        let permit_count = u32::try_from(self.limits.connections).unwrap_or(u32::MAX);
         let drained = async {
             (
-                local.acquire_many(all).await,
-                remote_permits.acquire_many(all).await,
+                local_permits.acquire_many(permit_count).await,
+                remote_permits.acquire_many(permit_count).await,
             )
         };
         if tokio::time::timeout(self.limits.drain_time, drained)
@@ -304,55 +308,57 @@ impl AcceptLoop {
         }
     }
 
-    async fn accept_tls<S>(self, socket: TcpStream, known: Connection, service: S)
+    async fn accept_tls<S>(self, socket: TcpStream, connection: Connection, service: S)
     where
         S: Service<Request<Incoming>, Response = Response> + Send + Sync + 'static,
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
-        let remote = known.remote;
+        let remote = connection.remote;
         // Disable Nagle's algorithm: responses are small, and events must not wait for a full
         // segment.
         if let Err(error) = socket.set_nodelay(true) {
             tracing::debug!(%remote, error = &error as &dyn std::error::Error, "set nodelay");
         }
         let guarded = StallGuard::new(socket, self.limits.stalled_write_time)
-            .unless(known.stall_exemption.clone());
+            .unless(connection.stall_exemption.clone());
         let acceptor = self.acceptor.borrow().clone();
         match acceptor {
-            None => self.serve_http(guarded, known, service).await,
+            None => self.serve_http(guarded, connection, service).await,
             Some(acceptor) => {
                 let handshake = async {
-                    let begun = LazyConfigAcceptor::new(Default::default(), guarded).await?;
-                    let named = begun
+                    let started_handshake =
+                        LazyConfigAcceptor::new(Default::default(), guarded).await?;
+                    let sni_config = started_handshake
                         .client_hello()
                         .server_name()
                         .and_then(|name| self.by_name.read().ok()?.get(name).cloned());
-                    begun
-                        .into_stream(named.unwrap_or_else(|| Arc::clone(acceptor.config())))
+                    started_handshake
+                        .into_stream(sni_config.unwrap_or_else(|| Arc::clone(acceptor.config())))
                         .await
                 };
                 match tokio::time::timeout(self.limits.handshake_time, handshake).await {
-                    Ok(Ok(stream)) => self.serve_http(stream, known, service).await,
+                    Ok(Ok(stream)) => self.serve_http(stream, connection, service).await,
                     Ok(Err(_)) | Err(_) => tracing::debug!(%remote, "tls handshake failed"),
                 }
             }
         }
     }
 
-    async fn serve_http<I, S>(mut self, stream: I, known: Connection, service: S)
+    async fn serve_http<I, S>(mut self, stream: I, connection_info: Connection, service: S)
     where
         I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         S: Service<Request<Incoming>, Response = Response> + Send + Sync + 'static,
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
-        let remote = known.remote;
-        let cut = Arc::clone(&known.disconnect);
-        let introduced = hyper::service::service_fn(move |mut request: Request<Incoming>| {
-            request.extensions_mut().insert(known.clone());
-            service.call(request)
-        });
+        let remote = connection_info.remote;
+        let disconnect = Arc::clone(&connection_info.disconnect);
+        let service_with_info =
+            hyper::service::service_fn(move |mut request: Request<Incoming>| {
+                request.extensions_mut().insert(connection_info.clone());
+                service.call(request)
+            });
         let mut builder = http1::Builder::new();
         builder
             .timer(TokioTimer::new())
@@ -360,21 +366,21 @@ impl AcceptLoop {
             .max_buf_size(self.limits.header_bytes)
             .max_headers(self.limits.headers);
         let connection = builder
-            .serve_connection(TokioIo::new(stream), introduced)
+            .serve_connection(TokioIo::new(stream), service_with_info)
             .with_upgrades();
         tokio::pin!(connection);
-        let ended = tokio::select! {
-            ended = connection.as_mut() => ended,
-            () = cut.notified() => return tracing::debug!(%remote, "connection closed: its client reads too slowly"),
+        let result = tokio::select! {
+            result = connection.as_mut() => result,
+            () = disconnect.notified() => return tracing::debug!(%remote, "connection closed: its client reads too slowly"),
             () = stopped(&mut self.stop) => {
                 connection.as_mut().graceful_shutdown();
                 match tokio::time::timeout(self.limits.drain_time, connection.as_mut()).await {
-                    Ok(ended) => ended,
+                    Ok(result) => result,
                     Err(_) => return,
                 }
             }
         };
-        if let Err(error) = ended {
+        if let Err(error) = result {
             tracing::debug!(%remote, error = &error as &dyn std::error::Error, "connection ended");
         }
     }

@@ -84,8 +84,8 @@ pub fn of_message(
     entry: Option<&Envelope>,
     cluster: &ClusterView,
 ) -> Option<Incident> {
-    let shown = entry.map(|entry| Audience::Viewer.copy_of(entry));
-    let entry = shown.as_ref();
+    let redacted = entry.map(|entry| Audience::Viewer.copy_of(entry));
+    let entry = redacted.as_ref();
     if let Topic::Incident { ordinal } = message.topic {
         return of_event(message.index, ordinal.into(), entry?, cluster);
     }
@@ -186,20 +186,22 @@ fn of_alert(
     } else {
         return None;
     };
-    let found = alerts.get(usize::from(position))?;
-    let host = found.host.map(|host| HostName {
+    let logged_alert = alerts.get(usize::from(position))?;
+    let host = logged_alert.host.map(|host| HostName {
         id: host.to_string(),
         name: name_of(host, cluster),
     });
-    let alert = for_reader(found, host, ended_at, |_| true);
-    let address = (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone());
-    let is_back = ended_at.is_some() && AlertKind::of(found) == Some(AlertKind::HostInactive);
-    let back = is_back.then(|| format!("{} answers again", alert.subject.name));
+    let alert = for_reader(logged_alert, host, ended_at, |_| true);
+    let address =
+        (logged_alert.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone());
+    let is_back =
+        ended_at.is_some() && AlertKind::of(logged_alert) == Some(AlertKind::HostInactive);
+    let recovery_text = is_back.then(|| format!("{} answers again", alert.subject.name));
     let incident = Incident {
         address,
         ..Incident::about(alert, &format!("{index}-{ordinal}-{position}"), at, cluster)
     };
-    Some(match back {
+    Some(match recovery_text {
         Some(text) => Incident {
             kind: IncidentKind::HostActive.name().to_owned(),
             text,

@@ -20,12 +20,12 @@ pub(crate) enum Format {
 }
 
 /// Whether a note equals that of a file. Exports of earlier versions cut notes with an ellipsis.
-pub(crate) fn is_same_note(held: &str, written: &str) -> bool {
-    let held = held.trim();
-    held == written
-        || written
+pub(crate) fn is_same_note(stored: &str, in_file: &str) -> bool {
+    let stored = stored.trim();
+    stored == in_file
+        || in_file
             .strip_suffix('…')
-            .is_some_and(|begin| held.starts_with(begin))
+            .is_some_and(|prefix| stored.starts_with(prefix))
 }
 
 /// The first line of a file.

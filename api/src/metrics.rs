@@ -43,40 +43,40 @@ pub(crate) fn show(app: &App) -> Response {
 
 /// The HTTP server's own counters.
 fn access(app: &App) -> String {
-    let mut to = Exposition::default();
+    let mut out = Exposition::default();
     let sign_ins = app.sign_ins();
-    to.family(
+    out.family(
         Kind::Counter,
         "palisade_sign_ins_total",
         "Attempts to sign in at this host, by outcome.",
     )
     .labelled("outcome", "accepted", sign_ins.accepted)
     .labelled("outcome", "refused", sign_ins.refused);
-    to.family(
+    out.family(
         Kind::Counter,
         "palisade_api_connections_refused_total",
         "Connections closed because too many were open.",
     )
     .value(app.refused_connections.load(Ordering::Relaxed));
-    to.text
+    out.text
 }
 
 /// What this host has last reported of its memory and its pools. Empty if it has made no such
 /// report, as on a host that is not set up for servers.
 fn capacity(app: &App) -> String {
     let host = app.ports.reads.cluster().this;
-    let mut to = Exposition::default();
+    let mut out = Exposition::default();
     let views = app.ports.reads.views();
     let Some(Capacity { pools, .. }) = views.compute.capacity_of(host) else {
-        return to.text;
+        return out.text;
     };
-    let is_nearly_full = |room: &PoolRoom| {
+    let is_nearly_full = |space: &PoolRoom| {
         views.compute.is_nearly_full(&PoolRef {
             host,
-            pool: room.pool.clone(),
+            pool: space.pool.clone(),
         })
     };
-    to.family(
+    out.family(
         Kind::Gauge,
         "palisade_pool_size_bytes",
         "The size of a pool of this host.",
@@ -85,9 +85,9 @@ fn capacity(app: &App) -> String {
         "pool",
         pools
             .iter()
-            .map(|room| (room.pool.as_str(), room.total_bytes)),
+            .map(|space| (space.pool.as_str(), space.total_bytes)),
     );
-    to.family(
+    out.family(
         Kind::Gauge,
         "palisade_pool_free_bytes",
         "The free space of a pool, to within 5 % of its size.",
@@ -96,9 +96,9 @@ fn capacity(app: &App) -> String {
         "pool",
         pools
             .iter()
-            .map(|room| (room.pool.as_str(), room.free_bytes)),
+            .map(|space| (space.pool.as_str(), space.free_bytes)),
     );
-    to.family(
+    out.family(
         Kind::Gauge,
         "palisade_pool_nearly_full",
         "Whether a pool of this host is nearly full.",
@@ -107,15 +107,15 @@ fn capacity(app: &App) -> String {
         "pool",
         pools
             .iter()
-            .map(|room| (room.pool.as_str(), u8::from(is_nearly_full(room)))),
+            .map(|space| (space.pool.as_str(), u8::from(is_nearly_full(space)))),
     );
-    to.family(
+    out.family(
         Kind::Gauge,
         "palisade_memory_booked_bytes",
         "The memory of this host's virtual servers.",
     )
     .value(views.compute.booked_memory(host));
-    to.text
+    out.text
 }
 
 #[derive(Clone, Copy)]
@@ -144,7 +144,7 @@ impl Exposition {
 
     fn line(&mut self, line: impl Display) {
         // Writing into a string cannot fail.
-        let _written = writeln!(self.text, "{line}");
+        let _ = writeln!(self.text, "{line}");
     }
 }
 
@@ -160,18 +160,18 @@ impl Series<'_> {
         self
     }
 
-    fn labelled(&mut self, label: &str, is: &str, value: impl Display) -> &mut Self {
+    fn labelled(&mut self, label: &str, label_value: &str, value: impl Display) -> &mut Self {
         self.to.line(format_args!(
             "{}{{{label}=\"{}\"}} {value}",
             self.name,
-            escaped(is)
+            escaped(label_value)
         ));
         self
     }
 
     fn each<'b, V: Display>(&mut self, label: &str, series: impl Iterator<Item = (&'b str, V)>) {
-        for (is, value) in series {
-            self.labelled(label, is, value);
+        for (label_value, value) in series {
+            self.labelled(label, label_value, value);
         }
     }
 }
@@ -191,40 +191,40 @@ fn exposition(
     now: Timestamp,
 ) -> String {
     use Kind::Gauge;
-    let mut to = Exposition::default();
-    to.family(
+    let mut out = Exposition::default();
+    out.family(
         Gauge,
         "palisade_build_info",
         "Always 1, with the version as a label.",
     )
     .labelled("version", version, 1);
-    to.family(
+    out.family(
         Gauge,
         "process_start_time_seconds",
         "When the process started, in seconds since 1970.",
     )
     .value(monitoring.started.nanos() / 1_000_000_000);
     if let Some(view) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
-        host(&mut to, view);
+        host(&mut out, view);
     }
-    to.family(
+    out.family(
         Gauge,
         "palisade_alerts",
         "The number of host problems that cluster status lists.",
     )
     .value(cluster.dangers().len());
-    sensor(&mut to, monitoring);
-    firewall(&mut to, monitoring);
-    drop_delays(&mut to, &monitoring.drop_delays);
-    consensus(&mut to, cluster, now);
-    to.text
+    sensor(&mut out, monitoring);
+    firewall(&mut out, monitoring);
+    drop_delays(&mut out, &monitoring.drop_delays);
+    consensus(&mut out, cluster, now);
+    out.text
 }
 
 /// The metrics that the host also reports to the other hosts.
-fn host(to: &mut Exposition, this_host: &HostView) {
+fn host(out: &mut Exposition, this_host: &HostView) {
     use Kind::{Counter, Gauge};
     let is_enforcing = this_host.firewall() == Some(FirewallMode::Enforcing);
-    to.family(
+    out.family(
         Gauge,
         "palisade_firewall_enforcing",
         "Whether blocks reach the kernel of this host.",
@@ -255,11 +255,11 @@ fn host(to: &mut Exposition, this_host: &HostView) {
             sensor.dropped,
         ),
     ] {
-        to.family(Counter, name, help).value(count);
+        out.family(Counter, name, help).value(count);
     }
 }
 
-fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
+fn sensor(out: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
     let MonitoringCounters {
         rules,
@@ -268,7 +268,7 @@ fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
         panics,
         ..
     } = monitoring;
-    to.family(
+    out.family(
         Counter,
         "palisade_rule_verdicts_total",
         "Verdicts of this host's sensor, by rule.",
@@ -277,7 +277,7 @@ fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
     let idle = |since: Option<Duration>| {
         since.map_or("+Inf".to_owned(), |since| since.as_secs().to_string())
     };
-    to.family(
+    out.family(
         Gauge,
         "palisade_rule_idle_seconds",
         "Time since a rule last triggered here; +Inf: not since the start.",
@@ -286,7 +286,7 @@ fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
         "rule",
         rules.iter().map(|rule| (rule.name, idle(rule.idle))),
     );
-    to.family(
+    out.family(
         Gauge,
         "palisade_sensor_table_entries",
         "Entries in the sensor's tables, by table; bytes where its name says so.",
@@ -295,7 +295,7 @@ fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
         "table",
         tables.iter().map(|table| (table.name.as_str(), table.held)),
     );
-    to.family(
+    out.family(
         Gauge,
         "palisade_sensor_table_capacity",
         "Capacity of the sensor's tables.",
@@ -306,13 +306,13 @@ fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
             .iter()
             .map(|table| (table.name.as_str(), table.capacity)),
     );
-    to.family(
+    out.family(
         Counter,
         "palisade_sensor_evicted_total",
         "Entries evicted from full tables of the sensor.",
     )
     .value(evicted);
-    to.family(
+    out.family(
         Counter,
         "palisade_sensor_panics_total",
         "Packets that were skipped since a reader panicked.",
@@ -320,30 +320,30 @@ fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
     .value(panics);
 }
 
-fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
+fn firewall(out: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
     let MonitoringCounters {
         drops, sets, drift, ..
     } = monitoring;
-    to.family(
+    out.family(
         Counter,
         "palisade_firewall_dropped_packets_total",
         "Packets that the firewall dropped, by set.",
     )
     .each("set", drops.iter().map(|drop| (drop.set, drop.packets)));
-    to.family(
+    out.family(
         Counter,
         "palisade_firewall_dropped_bytes_total",
         "Bytes that the firewall dropped, by set.",
     )
     .each("set", drops.iter().map(|drop| (drop.set, drop.bytes)));
-    to.family(
+    out.family(
         Gauge,
         "palisade_firewall_set_entries",
         "Entries in the firewall's sets of single addresses.",
     )
     .each("set", sets.iter().map(|set| (set.name.as_str(), set.held)));
-    to.family(
+    out.family(
         Gauge,
         "palisade_firewall_set_capacity",
         "Capacity of the firewall's sets.",
@@ -352,7 +352,7 @@ fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
         "set",
         sets.iter().map(|set| (set.name.as_str(), set.capacity)),
     );
-    to.family(
+    out.family(
         Counter,
         "palisade_firewall_drift_total",
         "Firewall entries that differed between the kernel and the log, by kind.",
@@ -366,7 +366,7 @@ fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
         ]
         .into_iter(),
     );
-    to.family(
+    out.family(
         Counter,
         "palisade_firewall_table_rebuilt_total",
         "How often another program had changed the firewall's table.",
@@ -374,35 +374,35 @@ fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
     .value(drift.tables);
 }
 
-fn drop_delays(to: &mut Exposition, delays: &DropDelays) {
+fn drop_delays(out: &mut Exposition, delays: &DropDelays) {
     const NAME: &str = "palisade_drop_delay_seconds";
     let help =
         "Time from the packet that triggered a rule to the block in the kernel, on this host.";
-    to.family(Kind::Histogram, NAME, help);
-    let mut upto = 0_u64;
+    out.family(Kind::Histogram, NAME, help);
+    let mut cumulative = 0_u64;
     for (bound, count) in &delays.buckets {
-        upto = upto.saturating_add(*count);
-        to.line(format_args!(
-            "{NAME}_bucket{{le=\"{}\"}} {upto}",
+        cumulative = cumulative.saturating_add(*count);
+        out.line(format_args!(
+            "{NAME}_bucket{{le=\"{}\"}} {cumulative}",
             bound.as_secs_f64()
         ));
     }
-    let all = upto.saturating_add(delays.longer);
-    to.line(format_args!("{NAME}_bucket{{le=\"+Inf\"}} {all}"));
-    to.line(format_args!(
-        "{NAME}_sum {}\n{NAME}_count {all}",
+    let total = cumulative.saturating_add(delays.longer);
+    out.line(format_args!("{NAME}_bucket{{le=\"+Inf\"}} {total}"));
+    out.line(format_args!(
+        "{NAME}_sum {}\n{NAME}_count {total}",
         delays.sum.as_secs_f64()
     ));
 }
 
-fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
+fn consensus(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     use Kind::Gauge;
     let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this);
     let enforced = this_host
         .and_then(|view| view.status.as_ref())
         .map(|status| status.enforced)
         .unwrap_or_default();
-    to.family(
+    out.family(
         Gauge,
         "palisade_log_index",
         "The last log entry that is committed, applied or enforced here, by the label upto.",
@@ -416,21 +416,21 @@ fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
         ]
         .into_iter(),
     );
-    to.family(
+    out.family(
         Gauge,
         "palisade_term",
         "The term of Raft, which grows with each election.",
     )
     .value(cluster.term);
-    to.family(
+    out.family(
         Gauge,
         "palisade_leader_known",
         "Whether this host knows a leader.",
     )
     .value(u8::from(cluster.leader.is_some()));
-    to.family(Gauge, "palisade_leader", "Whether this host is the leader.")
+    out.family(Gauge, "palisade_leader", "Whether this host is the leader.")
         .value(u8::from(cluster.leader == Some(cluster.this)));
-    to.family(
+    out.family(
         Gauge,
         "palisade_staleness_seconds",
         "Time since this host last heard a leader.",
@@ -440,7 +440,7 @@ fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
         Presence::Active => 1,
         Presence::Inactive | Presence::Unknown => 0,
     };
-    to.family(
+    out.family(
         Gauge,
         "palisade_host_active",
         "Whether a host answers this one, by host.",
@@ -452,11 +452,11 @@ fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
             .iter()
             .map(|host| (host.name.as_str(), answers(host))),
     );
-    let unheard = |host: &HostView| {
+    let silent_seconds = |host: &HostView| {
         host.unknown_since
             .map_or(0, |since| now.since(since).as_secs())
     };
-    to.family(
+    out.family(
         Gauge,
         "palisade_host_unknown_seconds",
         "How long a host has not answered this one; 0: it answers.",
@@ -466,7 +466,7 @@ fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
         cluster
             .hosts
             .iter()
-            .map(|host| (host.name.as_str(), unheard(host))),
+            .map(|host| (host.name.as_str(), silent_seconds(host))),
     );
 }
 
@@ -476,11 +476,11 @@ mod tests {
 
     #[test]
     fn label_values_are_escaped() {
-        let mut to = Exposition::default();
-        to.family(Kind::Gauge, "x", "X.")
+        let mut out = Exposition::default();
+        out.family(Kind::Gauge, "x", "X.")
             .labelled("host", "a\"} 1\nb\\", 2);
         assert_eq!(
-            to.text,
+            out.text,
             "# HELP x X.\n# TYPE x gauge\nx{host=\"a\\\"} 1\\nb\\\\\"} 2\n"
         );
     }

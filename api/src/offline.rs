@@ -54,7 +54,7 @@ pub const VIEWS: [&str; 18] = [
 pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json::Result<Value>> {
     let cluster = ClusterView::from_log(views);
     let threshold = views.settings.current().block_threshold;
-    let around = BlockContext {
+    let context = BlockContext {
         threshold,
         view: &cluster,
     };
@@ -64,7 +64,7 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
             views
                 .denylist
                 .rows(now)
-                .map(|row| block(BlockData::of_row(&row), around)),
+                .map(|row| block(BlockData::of_row(&row), context)),
         ),
         "allowed" => list(
             views
@@ -110,7 +110,7 @@ pub fn explain(
     now: Timestamp,
 ) -> Explanation {
     let cluster = ClusterView::from_log(views);
-    let around = BlockContext {
+    let context = BlockContext {
         threshold: views.settings.current().block_threshold,
         view: &cluster,
     };
@@ -124,19 +124,19 @@ pub fn explain(
         None,
         feeds,
         views,
-        around,
+        context,
     )
 }
 
 /// The sources that other settings treat differently, like `POST /settings/firewall/preview`, but
 /// without registrations.
 pub fn backtested(
-    was: &Penalties,
-    would: &Backtest,
+    actual: &Penalties,
+    simulated: &Backtest,
     since: Timestamp,
     until: Timestamp,
 ) -> Backtested {
-    backtest::backtested(was, would, since, until, None)
+    backtest::backtested(actual, simulated, since, until, None)
 }
 
 fn list<T: Serialize>(items: impl Iterator<Item = T>) -> serde_json::Result<Value> {

@@ -14,8 +14,8 @@ const LOCK_SECONDS: u32 = 180;
 pub fn command(timeout_seconds: u32) -> Vec<String> {
     let download_seconds = (timeout_seconds / 3 * 2).max(1);
     let numbers = [download_seconds, LOCK_SECONDS, UNCHANGED_EXIT_CODE.into()];
-    let words = ["/bin/sh", "-c", SCRIPT, "upgrade"].map(str::to_owned);
-    words
+    let arguments = ["/bin/sh", "-c", SCRIPT, "upgrade"].map(str::to_owned);
+    arguments
         .into_iter()
         .chain(numbers.map(|number| number.to_string()))
         .collect()

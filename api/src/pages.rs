@@ -54,19 +54,19 @@ impl RowOrderCache {
         let position = as_of.and_then(|as_of| {
             row_orders
                 .iter()
-                .rposition(|request| request.list == list && request.as_of.contains(&as_of))
+                .rposition(|cached| cached.list == list && cached.as_of.contains(&as_of))
         });
         let order = position.and_then(|position| row_orders.remove(position));
-        let held = as_of.zip(order.as_ref().map(|order| Arc::clone(&order.rows)));
+        let selected = as_of.zip(order.as_ref().map(|order| Arc::clone(&order.rows)));
         row_orders.extend(order);
-        if held.is_none() && as_of.is_some_and(|as_of| as_of != applied) {
+        if selected.is_none() && as_of.is_some_and(|as_of| as_of != applied) {
             let advice = "this host does not have the list as of that entry; read its first page again, without as_of";
             return Err(ApiError::new(Code::ListChanged, advice));
         }
         Ok(Pages {
             row_orders: self.clone(),
             list,
-            held,
+            held: selected,
         })
     }
 
@@ -75,10 +75,10 @@ impl RowOrderCache {
         let last = row_orders
             .iter()
             .enumerate()
-            .filter(|(_, request)| request.list == list)
-            .max_by_key(|(_, request)| *request.as_of.end());
+            .filter(|(_, cached)| cached.list == list)
+            .max_by_key(|(_, cached)| *cached.as_of.end());
         let same = last
-            .filter(|(_, request)| *request.rows == *rows)
+            .filter(|(_, cached)| *cached.rows == *rows)
             .map(|(position, _)| position);
         let order = match same.and_then(|position| row_orders.remove(position)) {
             Some(same) => CachedRowOrder {
@@ -92,9 +92,11 @@ impl RowOrderCache {
             },
         };
         row_orders.push_back(order);
-        let mut all: usize = row_orders.iter().map(|request| request.rows.len()).sum();
-        while row_orders.len() > MAX_ORDERS || all > MAX_ROWS {
-            all -= row_orders.pop_front().map_or(all, |gone| gone.rows.len());
+        let mut total_rows: usize = row_orders.iter().map(|cached| cached.rows.len()).sum();
+        while row_orders.len() > MAX_ORDERS || total_rows > MAX_ROWS {
+            total_rows -= row_orders
+                .pop_front()
+                .map_or(total_rows, |evicted| evicted.rows.len());
         }
     }
 }
@@ -106,13 +108,13 @@ impl Pages {
         &self,
         views: &ReadModels,
         now: Timestamp,
-        all: Vec<T>,
+        all_rows: Vec<T>,
         page: Page,
         key: impl Fn(&T) -> K,
     ) -> List<T> {
         // Rows with the same key are told apart by their order.
         let mut seen = BTreeMap::<u64, u64>::new();
-        let hashes = Vec::from_iter(all.iter().map(|row| {
+        let hashes = Vec::from_iter(all_rows.iter().map(|row| {
             let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(key(row));
             hash.wrapping_add(
                 *seen
@@ -122,17 +124,21 @@ impl Pages {
             )
         }));
         let Some((as_of, order)) = &self.held else {
-            let total = all.len();
+            let total = all_rows.len();
             if page.take != usize::MAX {
                 self.row_orders.remember(self.list, views.applied(), hashes);
             }
-            let items = all.into_iter().skip(page.skip).take(page.take).collect();
+            let items = all_rows
+                .into_iter()
+                .skip(page.skip)
+                .take(page.take)
+                .collect();
             return List {
                 total,
                 ..List::whole(items, views.applied(), now)
             };
         };
-        let mut rows = BTreeMap::from_iter(hashes.into_iter().zip(all));
+        let mut rows = BTreeMap::from_iter(hashes.into_iter().zip(all_rows));
         let items = order
             .iter()
             .skip(page.skip)

@@ -42,7 +42,7 @@ pub(crate) enum RateLimitKey {
 impl RateLimitKey {
     /// The size of the bucket, and the time in which it regains one token.
     const fn size(&self) -> (u32, Duration) {
-        let (at_once, millis) = match self {
+        let (burst, millis) = match self {
             Self::Anonymous | Self::NamedUsers => (20, 60_000),
             Self::ConnectionWarnings => (1, 60_000),
             Self::User(LimitedAction::Refusal, _) => (20, 1_000),
@@ -55,7 +55,7 @@ impl RateLimitKey {
             Self::Customer(LimitedAction::BackOffReset, _) => (300, 1_000),
             Self::AllCustomers(LimitedAction::BackOffReset) => (1_000, 500),
         };
-        (at_once, Duration::from_millis(millis))
+        (burst, Duration::from_millis(millis))
     }
 }
 
@@ -81,16 +81,16 @@ impl RateLimiter {
         now: Instant,
     ) -> bool {
         self.forget_full_buckets(now);
-        let of_user = RateLimitKey::User(action, user);
-        let all = RateLimitKey::AllCustomers(action);
-        if self.full_after(&of_user, 1, now).is_none() {
+        let user_key = RateLimitKey::User(action, user);
+        let all_customers_key = RateLimitKey::AllCustomers(action);
+        if self.full_after(&user_key, 1, now).is_none() {
             return false;
         }
         let payers = customers
             .iter()
             .map(|name| RateLimitKey::Customer(action, name.clone()));
         if let Some(payer) = payers.min_by_key(|key| self.0.get(key).copied()) {
-            let cost = if self.full_after(&all, 1, now).is_some() {
+            let cost = if self.full_after(&all_customers_key, 1, now).is_some() {
                 1
             } else {
                 CROWDED_COST
@@ -98,28 +98,28 @@ impl RateLimiter {
             if !self.spend(payer, cost, now) {
                 return false;
             }
-            self.spend(all, 1, now);
+            self.spend(all_customers_key, 1, now);
         }
-        self.spend(of_user, 1, now)
+        self.spend(user_key, 1, now)
     }
 
     fn forget_full_buckets(&mut self, now: Instant) {
-        self.0.retain(|_, whole_at| now < *whole_at);
+        self.0.retain(|_, full_at| now < *full_at);
     }
 
     fn spend(&mut self, key: RateLimitKey, cost: u32, now: Instant) -> bool {
-        let Some(whole_at) = self.full_after(&key, cost, now) else {
+        let Some(full_at) = self.full_after(&key, cost, now) else {
             return false;
         };
-        self.0.insert(key, whole_at);
+        self.0.insert(key, full_at);
         true
     }
 
     /// When a bucket would be full again after this cost; `None` if it has too few tokens.
     fn full_after(&self, key: &RateLimitKey, cost: u32, now: Instant) -> Option<Instant> {
-        let (at_once, every) = key.size();
-        let whole_at = self.0.get(key).copied().unwrap_or(now) + every * cost;
-        (whole_at <= now + every * at_once).then_some(whole_at)
+        let (burst, refill_interval) = key.size();
+        let full_at = self.0.get(key).copied().unwrap_or(now) + refill_interval * cost;
+        (full_at <= now + refill_interval * burst).then_some(full_at)
     }
 }
 

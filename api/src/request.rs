@@ -124,13 +124,13 @@ impl Body {
     }
 
     async fn read(&mut self) -> Result<Bytes, ApiError> {
-        let mut read = BytesMut::new();
+        let mut buffer = BytesMut::new();
         self.each_part(|part| {
-            read.extend_from_slice(part);
+            buffer.extend_from_slice(part);
             Ok(())
         })
         .await?;
-        Ok(read.freeze())
+        Ok(buffer.freeze())
     }
 
     /// Passes each chunk of the body to `take` without buffering. Stops at the first error of
@@ -139,17 +139,20 @@ impl Body {
         &mut self,
         take: impl FnMut(&[u8]) -> Result<(), ApiError>,
     ) -> Result<(), ApiError> {
-        let largest = self.largest;
-        let within = self.within;
-        match tokio::time::timeout(within, self.pass_on(take)).await {
+        let max_bytes = self.largest;
+        let time_limit = self.within;
+        match tokio::time::timeout(time_limit, self.pass_on(take)).await {
             Ok(read) => read,
             Err(_) => Err(ApiError::new(
                 Code::IncompleteBody,
-                format!("the body must arrive within {} seconds", within.as_secs()),
+                format!(
+                    "the body must arrive within {} seconds",
+                    time_limit.as_secs()
+                ),
             )
             .closing()),
         }
-        .inspect_err(|_| tracing::debug!(largest, "request body refused"))
+        .inspect_err(|_| tracing::debug!(largest = max_bytes, "request body refused"))
     }
 
     async fn pass_on(
@@ -305,10 +308,10 @@ impl Request {
     }
 }
 
-fn too_large(largest: usize) -> ApiError {
+fn too_large(max_bytes: usize) -> ApiError {
     ApiError::new(
         Code::BodyTooLarge,
-        format!("a body may have {largest} bytes at most"),
+        format!("a body may have {max_bytes} bytes at most"),
     )
     .closing()
 }

@@ -37,26 +37,26 @@ impl<T> SearchCache<T> {
     /// The result of a query. Runs `search` unless the result is cached or already being computed.
     pub(crate) async fn get(
         &self,
-        question: String,
+        cache_key: String,
         search: impl Future<Output = Result<Vec<T>, ApiError>>,
     ) -> Result<Arc<Vec<T>>, ApiError> {
-        let answer = self.answer(question);
+        let answer = self.answer(cache_key);
         answer
             .get_or_try_init(|| async { search.await.map(Arc::new) })
             .await
             .cloned()
     }
 
-    fn answer(&self, question: String) -> Answer<T> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, answer)) = kept.iter().find(|(held, _)| *held == question) {
+    fn answer(&self, cache_key: String) -> Answer<T> {
+        let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, answer)) = cached.iter().find(|(key, _)| *key == cache_key) {
             return Arc::clone(answer);
         }
-        if kept.len() >= MAX_KEPT {
-            kept.pop_front();
+        if cached.len() >= MAX_KEPT {
+            cached.pop_front();
         }
         let answer = Answer::default();
-        kept.push_back((question, Arc::clone(&answer)));
+        cached.push_back((cache_key, Arc::clone(&answer)));
         answer
     }
 }
@@ -68,10 +68,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_question_is_searched_once_until_others_displace_it() {
-        let kept = SearchCache::default();
+        let cache = SearchCache::default();
         let ask = async |question: usize, found: usize| {
             let search = std::future::ready(Ok(vec![found]));
-            kept.get(question.to_string(), search).await.unwrap()[0]
+            cache.get(question.to_string(), search).await.unwrap()[0]
         };
         assert_eq!((ask(0, 1).await, ask(0, 2).await), (1, 1));
         for question in 1..=MAX_KEPT {
@@ -79,9 +79,9 @@ mod tests {
         }
         assert_eq!(ask(0, 3).await, 3);
         let failed = std::future::ready(Err(ApiError::new(Code::Internal, "no thread")));
-        assert!(kept.get("x".to_owned(), failed).await.is_err());
+        assert!(cache.get("x".to_owned(), failed).await.is_err());
         assert_eq!(
-            *kept
+            *cache
                 .get("x".to_owned(), std::future::ready(Ok(vec![4])))
                 .await
                 .unwrap(),

@@ -83,8 +83,8 @@ impl SignInReporter {
             .map(|open| open.session)
             .collect();
         let drop_live = |ids: &mut Vec<_>| {
-            let known = app.auth.sessions();
-            ids.retain(|id| !known.is_live(*id, now));
+            let local_sessions = app.auth.sessions();
+            ids.retain(|id| !local_sessions.is_live(*id, now));
         };
         drop_live(&mut sessions);
         resume(app, sessions.iter().copied(), host);

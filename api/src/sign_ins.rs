@@ -55,9 +55,9 @@ impl SignInQueue {
         });
     }
 
-    pub(crate) fn accept(&mut self, began: SignedIn) {
+    pub(crate) fn accept(&mut self, sign_in: SignedIn) {
         self.accepted += 1;
-        self.push(Caller::SYSTEM, CommandBody::RecordSignIn(began));
+        self.push(Caller::SYSTEM, CommandBody::RecordSignIn(sign_in));
     }
 
     pub(crate) fn fail(&mut self, host: HostId, address: IpAddr, since: Timestamp) {

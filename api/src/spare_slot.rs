@@ -39,10 +39,10 @@ impl SpareSlot {
 pub(crate) struct SpareSlots(VecDeque<Weak<SpareSlot>>);
 
 impl SpareSlots {
-    /// Takes one of `most` slots; `None` if connections with a token have them all.
-    pub(crate) fn take(&mut self, most: usize) -> Option<Arc<SpareSlot>> {
+    /// Takes one of `limit` slots; `None` if connections with a token have them all.
+    pub(crate) fn take(&mut self, limit: usize) -> Option<Arc<SpareSlot>> {
         self.0.retain(|spare_slot| spare_slot.strong_count() > 0);
-        if most <= self.0.len() {
+        if limit <= self.0.len() {
             let oldest = self.0.iter().position(|spare_slot| {
                 spare_slot
                     .upgrade()

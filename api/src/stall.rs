@@ -34,10 +34,10 @@ impl StallExemption {
 }
 
 impl<S> StallGuard<S> {
-    pub(crate) fn new(inner: S, longest: Duration) -> Self {
+    pub(crate) fn new(inner: S, timeout: Duration) -> Self {
         Self {
             inner,
-            longest,
+            longest: timeout,
             timer: Box::pin(sleep_until(Instant::now())),
             is_waiting: false,
             exemption: StallExemption::default(),
@@ -51,12 +51,12 @@ impl<S> StallGuard<S> {
 
     fn guard<T>(
         &mut self,
-        written: Poll<io::Result<T>>,
+        poll_result: Poll<io::Result<T>>,
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
-        if written.is_ready() {
+        if poll_result.is_ready() {
             self.is_waiting = false;
-            return written;
+            return poll_result;
         }
         if !self.is_waiting {
             self.is_waiting = true;

@@ -59,10 +59,10 @@ impl Streams {
             customer_streams,
             ..
         } = self.limits;
-        let one_of = |slots: &Arc<Semaphore>| Arc::clone(slots).try_acquire_owned().ok();
-        let (id, most, customers) = match owner {
+        let acquire = |slots: &Arc<Semaphore>| Arc::clone(slots).try_acquire_owned().ok();
+        let (id, limit, customers) = match owner {
             StreamOwner::CommandLine => {
-                let _of_host = Some(one_of(&self.of_command_line)?);
+                let _of_host = Some(acquire(&self.of_command_line)?);
                 return Some(StreamSlot {
                     _of_host,
                     ..StreamSlot::default()
@@ -76,9 +76,9 @@ impl Streams {
                 customers,
             ),
         };
-        let _of_owner = Some(self.by_owner.take(id, most)?);
+        let _of_owner = Some(self.by_owner.take(id, limit)?);
         if customers.is_empty() {
-            let _of_host = Some(one_of(&self.of_provider)?);
+            let _of_host = Some(acquire(&self.of_provider)?);
             return Some(StreamSlot {
                 _of_host,
                 _of_customer: None,
@@ -103,15 +103,15 @@ mod tests {
     #[test]
     fn customers_leave_streams_for_each_other_the_provider_and_the_command_line() {
         let streams = Streams::new(&Limits::default());
-        let mut held = Vec::new();
+        let mut slots = Vec::new();
         let mut fill = |users: std::ops::Range<u8>, customers: &[&str]| {
-            let before = held.len();
+            let before = slots.len();
             for user in users {
                 let names = || customers.iter().map(|name| (*name).to_owned()).collect();
                 let owner = || StreamOwner::User(UserId::new([user; 16]), names());
-                held.extend(std::iter::from_fn(|| streams.open(owner())));
+                slots.extend(std::iter::from_fn(|| streams.open(owner())));
             }
-            held.len() - before
+            slots.len() - before
         };
         assert_eq!(fill(0..10, &["bank"]), 64);
         assert_eq!(

@@ -52,11 +52,11 @@ pub enum TransportError {
 /// Builds the TLS acceptor; `None` for plain HTTP.
 pub(crate) fn acceptor(
     transport: &Transport,
-    on: SocketAddr,
+    listen_address: SocketAddr,
 ) -> Result<Option<TlsAcceptor>, TransportError> {
     match transport {
-        Transport::PlainOnLoopback if on.ip().to_canonical().is_loopback() => Ok(None),
-        Transport::PlainOnLoopback => Err(TransportError::PlainBeyondLoopback(on)),
+        Transport::PlainOnLoopback if listen_address.ip().to_canonical().is_loopback() => Ok(None),
+        Transport::PlainOnLoopback => Err(TransportError::PlainBeyondLoopback(listen_address)),
         Transport::Tls {
             certificates_pem,
             key_pem,

@@ -106,18 +106,18 @@ impl Viewer<'_> {
             && ((was_empty && self.rights.reaches(SYSTEM)) || !envelope.events.is_empty()))
         .then_some(())?;
         self.rights.audience().hide(&mut envelope);
-        let mut shown = crate::entry(index, &envelope, self.views);
+        let mut entry = crate::entry(index, &envelope, self.views);
         let mut fits = envelope
             .events
             .iter()
             .map(|recorded| !only_matching || filter.fits_event(&recorded.event));
-        for (event, recorded) in shown.events.iter_mut().zip(&envelope.events) {
+        for (event, recorded) in entry.events.iter_mut().zip(&envelope.events) {
             event
                 .subjects
                 .retain(|subject| self.sees_subject(subject, &recorded.event));
         }
-        shown.events.retain(|_| fits.next() == Some(true));
-        Some(shown)
+        entry.events.retain(|_| fits.next() == Some(true));
+        Some(entry)
     }
 
     /// Whether the caller may see one subject of an event. A visible event, such as a job's run,
@@ -128,9 +128,11 @@ impl Viewer<'_> {
             true
         } else if subject.kind == EntrySubjectKind::Server {
             let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.server(id));
-            let named =
+            let names_only_own_customers =
                 || named_customers(event).next().is_some() && named_customers(event).all(is_own);
-            present.map_or_else(named, |server| is_own(&server.profile.customer))
+            present.map_or_else(names_only_own_customers, |server| {
+                is_own(&server.profile.customer)
+            })
         } else {
             subject.kind != EntrySubjectKind::Customer || is_own(&subject.id)
         }
@@ -170,11 +172,11 @@ impl Viewer<'_> {
                 spec.options.retain(|option| !names_others(option));
             }
         }
-        let mut named = named_customers(event).peekable();
+        let mut customers = named_customers(event).peekable();
         FOR_CUSTOMERS.contains(&event.kind())
             && self.rights.has(Privilege::ServerRead)
-            && named.peek().is_some()
-            && named.all(is_own)
+            && customers.peek().is_some()
+            && customers.all(is_own)
     }
 
     /// Removes the events of an entry that the caller may not see.
@@ -355,7 +357,12 @@ impl Viewer<'_> {
             E::TaskDeadlineSet(event) => task(event.task),
             E::LeasesWaived(waived) => waived.servers.iter().copied().all(server),
             E::LeftoversNoted(noted) => noted.task.map_or_else(
-                || noted.leftovers.iter().all(|left| server(left.server)),
+                || {
+                    noted
+                        .leftovers
+                        .iter()
+                        .all(|leftover| server(leftover.server))
+                },
                 task,
             ),
             E::LeftoverRemoved(removed) => server(removed.leftover.server),

@@ -114,15 +114,15 @@ impl IdempotentWrite {
         by: Caller,
         request: [&[u8]; 5],
     ) -> Result<Self, ApiError> {
-        let given = headers.get(IDEMPOTENCY_KEY).map(read_key).transpose()?;
+        let client_key = headers.get(IDEMPOTENCY_KEY).map(read_key).transpose()?;
         let [caller, method, path, ..] = request;
         let request = digest(&request);
-        let claim = given.as_ref().map(|key| Claim {
+        let claim = client_key.as_ref().map(|key| Claim {
             key: digest(&[caller, method, path, key.as_bytes()]),
             request,
             used: Arc::clone(&keys.used),
         });
-        let key = given.unwrap_or_else(|| keys.next());
+        let key = client_key.unwrap_or_else(|| keys.next());
         Ok(Self {
             id: command_id(&[&request, key.as_bytes()]),
             key,
@@ -172,11 +172,11 @@ impl IdempotentWrite {
         let was_free = self.claim.as_ref().map(Claim::take).transpose()? == Some(true);
         let submitted = ports.submit.submit(self.id, self.by.clone(), command).await;
         // A request without effect may be corrected under the same key.
-        let is_void = submitted
+        let had_no_effect = submitted
             .as_ref()
             .is_err_and(|error| !matches!(error, SubmitError::Unknown));
         if was_free
-            && is_void
+            && had_no_effect
             && let Some(claim) = &self.claim
         {
             lock(&claim.used).newer.remove(&claim.key);

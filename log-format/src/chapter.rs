@@ -131,15 +131,15 @@ pub fn seals<D: Disk>(disk: &D, data: &Path) -> Result<Vec<Seal>, ChapterError> 
 pub fn next_seal<D: Disk>(
     disk: &D,
     data: &Path,
-    before: Option<&Seal>,
+    previous: Option<&Seal>,
 ) -> Result<Option<Seal>, ChapterError> {
     let chapter = ChapterNumber::new(
-        before
+        previous
             .map_or(0, |seal| seal.chapter.get())
             .saturating_add(1),
     );
     match seal(disk, data, chapter)? {
-        Some(seal) if seal.follows(before) => Ok(Some(seal)),
+        Some(seal) if seal.follows(previous) => Ok(Some(seal)),
         Some(_) => Err(ChapterError::Chain { chapter }),
         None => Ok(None),
     }

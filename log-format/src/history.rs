@@ -70,12 +70,12 @@ impl<D: Disk> History<D> {
         max_bytes: u64,
     ) -> Result<Vec<LogEntry>, ReadError> {
         let mut chapters = self.lock();
-        let chapter = |source| ReadError::Chapter {
+        let chapter_error = |source| ReadError::Chapter {
             source: Box::new(source),
         };
         chapters
             .look_for_more(&*self.disk, &self.data)
-            .map_err(chapter)?;
+            .map_err(chapter_error)?;
         // Sealed entries are what the cluster agreed on. The write-ahead log agrees only if it
         // still holds the chapter's end: before it restarts after a snapshot, its entries may have
         // been replaced.
@@ -107,7 +107,7 @@ impl<D: Disk> History<D> {
             Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => self
                 .wal
                 .entries(from, until.min(self.wal.last().index.next()), max_bytes),
-            Err(error) => Err(chapter(error)),
+            Err(error) => Err(chapter_error(error)),
         }
     }
 
@@ -115,10 +115,10 @@ impl<D: Disk> History<D> {
     /// another host may lack events that this host has yet to apply.
     fn unerased(&self, seal: &Seal, entries: &[LogEntry]) -> Option<Vec<LogEntry>> {
         let base = self.wal.base().index;
-        let is_held = |entry: &&LogEntry| {
+        let is_in_wal = |entry: &&LogEntry| {
             base < entry.index && self.wal.term(entry.index) == Some(entry.term)
         };
-        let last = entries.iter().take_while(is_held).last()?;
+        let last = entries.iter().take_while(is_in_wal).last()?;
         let first = entries.first()?;
         if !chapter::is_noted_erased(&*self.disk, &self.data, seal.chapter) {
             return None;
@@ -157,9 +157,9 @@ impl<D: Disk> Chapters<D> {
     }
 
     fn holding(&self, index: LogIndex) -> Option<&Seal> {
-        let place = self.seals.partition_point(|seal| seal.last.index < index);
+        let position = self.seals.partition_point(|seal| seal.last.index < index);
         self.seals
-            .get(place)
+            .get(position)
             .filter(|seal| seal.first.index <= index)
     }
 
@@ -173,10 +173,10 @@ impl<D: Disk> Chapters<D> {
         until: LogIndex,
         max_bytes: u64,
     ) -> Result<Vec<LogEntry>, ChapterError> {
-        let is_before = |(next, reader): &(LogIndex, ChapterReader<D>)| {
+        let is_reusable = |(next, reader): &(LogIndex, ChapterReader<D>)| {
             *next <= from && reader.seal().chapter == seal.chapter
         };
-        let (mut next, mut reader) = match self.open.take().filter(is_before) {
+        let (mut next, mut reader) = match self.open.take().filter(is_reusable) {
             Some((next, reader)) if reader.is_current(disk, data)? => (next, reader),
             Some(_) | None => (seal.first.index, ChapterReader::open(disk, data, seal)?),
         };

@@ -51,27 +51,27 @@ impl Audience {
 
     /// A copy of an entry without the texts that this audience may not read.
     pub fn copy_of(self, entry: &Envelope) -> Envelope {
-        let mut shown = entry.clone();
-        self.hide(&mut shown);
-        shown
+        let mut copy = entry.clone();
+        self.hide(&mut copy);
+        copy
     }
 
     /// Removes the texts that this audience may not read from the events of one entry.
     pub fn hide_in<'a>(self, events: impl Iterator<Item = &'a mut Event>) {
-        rewrite_entry(events, &|place, text| self.shown(place, text));
+        rewrite_entry(events, &|location, text| self.shown(location, text));
     }
 
     /// What this audience gets in place of a text; `None`: the text itself.
-    fn shown(self, place: TextLocation, text: &[u8]) -> Option<String> {
-        match place.mark() {
+    fn shown(self, location: TextLocation, text: &[u8]) -> Option<String> {
+        match location.mark() {
             _ if text.is_empty() => None,
-            Some(Mark::For(least)) if least <= self => None,
+            Some(Mark::For(min_audience)) if min_audience <= self => None,
             Some(Mark::SecretUrl) if Self::Viewer <= self => {
                 Some(shortened(&String::from_utf8_lossy(text)))
             }
-            Some(Mark::QuotesUrls(least)) if least <= self => {
-                let whole = String::from_utf8_lossy(text);
-                Some(without_secrets(&whole)).filter(|shown| *shown != whole)
+            Some(Mark::QuotesUrls(min_audience)) if min_audience <= self => {
+                let original = String::from_utf8_lossy(text);
+                Some(without_secrets(&original)).filter(|redacted| *redacted != original)
             }
             Some(Mark::For(_) | Mark::SecretUrl | Mark::QuotesUrls(_)) | None => {
                 Some(HIDDEN.to_owned())
@@ -83,9 +83,9 @@ impl Audience {
 /// Whether an event has a text that some of the provider's staff may not read.
 pub fn may_have_secret(event: &Event) -> bool {
     let has_secret = Cell::new(event.kind() == Kind::RecordCarried);
-    let encoded = event.encode_rewritten(&|place, _| {
+    let encoded = event.encode_rewritten(&|location, _| {
         if !matches!(
-            place.mark(),
+            location.mark(),
             Some(Mark::For(Audience::Customer | Audience::Viewer))
         ) {
             has_secret.set(true);
@@ -100,7 +100,7 @@ pub fn rewrite_entry<'a>(events: impl Iterator<Item = &'a mut Event>, rewrite: R
     let mut parts = Vec::new();
     for event in events {
         match rewritten(event, rewrite) {
-            Ok(Some(new)) => *event = new,
+            Ok(Some(new_event)) => *event = new_event,
             Ok(None) => {}
             Err(_) => *event = Event::Erased(event.kind()),
         }
@@ -119,16 +119,19 @@ pub fn rewrite_entry<'a>(events: impl Iterator<Item = &'a mut Event>, rewrite: R
 fn rewrite_carried(parts: Vec<&mut RecordCarried>, rewrite: Rewrite<'_>) {
     let stored = Vec::from_iter(parts.iter().flat_map(|part| part.bytes.iter().copied()));
     let bytes = match Envelope::decode(&stored) {
-        Ok(whole) => {
-            let mut new = whole.clone();
+        Ok(original) => {
+            let mut changed = original.clone();
             rewrite_entry(
-                new.events.iter_mut().map(|recorded| &mut recorded.event),
+                changed
+                    .events
+                    .iter_mut()
+                    .map(|recorded| &mut recorded.event),
                 rewrite,
             );
-            if new == whole {
+            if changed == original {
                 return;
             }
-            new.encode().unwrap_or_default()
+            changed.encode().unwrap_or_default()
         }
         Err(_) => Vec::new(),
     };
@@ -141,10 +144,11 @@ fn rewrite_carried(parts: Vec<&mut RecordCarried>, rewrite: Rewrite<'_>) {
 /// The event with other texts; `None` if all stay as they are.
 fn rewritten(event: &Event, rewrite: Rewrite<'_>) -> Result<Option<Event>, CodecError> {
     let is_changed = Cell::new(false);
-    let payload = event.encode_rewritten(&|place, text| {
-        let new = rewrite(place, text).filter(|new| new.as_bytes() != text)?;
+    let payload = event.encode_rewritten(&|location, text| {
+        let replacement =
+            rewrite(location, text).filter(|replacement| replacement.as_bytes() != text)?;
         is_changed.set(true);
-        Some(new)
+        Some(replacement)
     })?;
     is_changed
         .get()
@@ -155,20 +159,20 @@ fn rewritten(event: &Event, rewrite: Rewrite<'_>) -> Result<Option<Event>, Codec
 /// The reason of a failed request without the path of the URL that it quotes.
 pub fn without_secrets(reason: &str) -> String {
     let mut words = Vec::new();
-    let mut before = "";
+    let mut previous_word = "";
     for word in reason.split(' ') {
         // As in "fetch URL: ..." and "the server leads to URL, ...".
-        let is_quoted = matches!(before, "fetch" | "to");
+        let is_quoted = matches!(previous_word, "fetch" | "to");
         let url = word.trim_end_matches([',', ':']);
-        let mark = word.strip_prefix(url).unwrap_or_default();
+        let punctuation = word.strip_prefix(url).unwrap_or_default();
         words.push(match url {
-            _ if is_quoted && url.contains("://") => format!("{}{mark}", shortened(url)),
+            _ if is_quoted && url.contains("://") => format!("{}{punctuation}", shortened(url)),
             _ if is_quoted && url.starts_with('/') && reason.contains("the server leads to /") => {
-                format!("{LEFT_OUT}{mark}")
+                format!("{LEFT_OUT}{punctuation}")
             }
             _ => word.to_owned(),
         });
-        before = word;
+        previous_word = word;
     }
     words.join(" ")
 }
@@ -186,20 +190,25 @@ pub fn shortened(url: &str) -> String {
             .to_owned()
     };
     // Old logs may hold a password, and that may have any character.
-    let first = authority(rest);
-    let port = first
+    let first_authority = authority(rest);
+    let port = first_authority
         .rsplit(']')
         .next()
         .and_then(|host| host.split_once(':'))
         .map_or("", |(_, port)| port);
-    let has_password = first.contains('@') || !port.bytes().all(|byte| byte.is_ascii_digit());
+    let has_password =
+        first_authority.contains('@') || !port.bytes().all(|byte| byte.is_ascii_digit());
     let host = match rest.rsplit_once('@') {
-        Some(_) if first.contains('@') => first.rsplit('@').next().unwrap_or_default().to_owned(),
-        Some((_, behind)) if has_password => authority(behind),
-        Some(_) | None => first,
+        Some(_) if first_authority.contains('@') => first_authority
+            .rsplit('@')
+            .next()
+            .unwrap_or_default()
+            .to_owned(),
+        Some((_, after_password)) if has_password => authority(after_password),
+        Some(_) | None => first_authority,
     };
-    let is_whole = matches!(rest.strip_prefix(&host), Some("" | "/"));
-    if is_whole {
+    let has_only_host = matches!(rest.strip_prefix(&host), Some("" | "/"));
+    if has_only_host {
         url.to_owned()
     } else {
         format!("{scheme}://{host}{LEFT_OUT}")
@@ -212,7 +221,7 @@ mod tests {
 
     #[test]
     fn only_scheme_and_host_are_left_of_a_url() {
-        for (url, shown) in [
+        for (url, expected) in [
             (
                 "https://chat.example.net/hooks/key",
                 "https://chat.example.net/***",
@@ -230,14 +239,14 @@ mod tests {
             ("https://example.net/", "https://example.net/"),
             ("site:zagreb", "site:zagreb"),
         ] {
-            assert_eq!(shortened(url), shown);
-            assert_eq!(shortened(shown), shown);
+            assert_eq!(shortened(url), expected);
+            assert_eq!(shortened(expected), expected);
         }
     }
 
     #[test]
     fn a_reason_loses_the_path_of_its_url() {
-        for (reason, shown) in [
+        for (reason, expected) in [
             (
                 "fetch https://a.net/key: no answer",
                 "fetch https://a.net/***: no answer",
@@ -252,8 +261,8 @@ mod tests {
             ),
             ("cannot write to /srv/pool", "cannot write to /srv/pool"),
         ] {
-            assert_eq!(without_secrets(reason), shown);
-            assert_eq!(without_secrets(shown), shown);
+            assert_eq!(without_secrets(reason), expected);
+            assert_eq!(without_secrets(expected), expected);
         }
     }
 

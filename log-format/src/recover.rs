@@ -321,8 +321,8 @@ impl<F: DiskFile> FileScan<F> {
             return Ok(Ok(header));
         }
         let body = self.body(self.offset, &header)?;
-        let whole = body.len() == header.body_bytes() && crc32c::crc32c(body) == header.body_crc;
-        Ok(if whole {
+        let is_whole = body.len() == header.body_bytes() && crc32c::crc32c(body) == header.body_crc;
+        Ok(if is_whole {
             Ok(header)
         } else {
             Err(BadBatch::Body(header))
@@ -337,8 +337,8 @@ impl<F: DiskFile> FileScan<F> {
             BadBatch::Body(header) => Some(*header),
             BadBatch::Nothing | BadBatch::Header | BadBatch::Stray(_) => None,
         };
-        if let Some(later) = rest.later {
-            return Ok(FileEnd::Corrupt(later, header));
+        if let Some(later_batch) = rest.later {
+            return Ok(FileEnd::Corrupt(later_batch, header));
         }
         if !rest.is_due_elsewhere
             && let Some(offset) = rest.damaged_header
@@ -388,8 +388,8 @@ impl<F: DiskFile> FileScan<F> {
         let body = bytes
             .get(BATCH_HEADER..)
             .and_then(|rest| rest.get(..header.body_bytes()));
-        let rotted = body.and_then(|body| crc::flipped_bit(body, header.body_crc));
-        let sector = rotted.map(|bit| (BATCH_HEADER + bit / 8) / SECTOR * SECTOR);
+        let flipped_bit = body.and_then(|body| crc::flipped_bit(body, header.body_crc));
+        let sector = flipped_bit.map(|bit| (BATCH_HEADER + bit / 8) / SECTOR * SECTOR);
         let sector = sector.and_then(|start| bytes.get(start..start + SECTOR));
         Ok(!sector.is_some_and(all_zero))
     }
@@ -407,16 +407,20 @@ impl<F: DiskFile> FileScan<F> {
             let block = self.window.at(offset, BLOCK)?;
             if !all_zero(block) {
                 rest.is_zero = false;
-                let found = BatchHeader::read(block).filter(|header| header.nonce == self.nonce);
-                if let Some(header) = found.filter(|header| self.due < header.number) {
+                let batch_header =
+                    BatchHeader::read(block).filter(|header| header.nonce == self.nonce);
+                if let Some(header) = batch_header.filter(|header| self.due < header.number) {
                     let batch = header.number;
                     rest.later = Some(Evidence::LaterBatch { batch, offset });
                     break;
                 }
-                let is_behind = self.offset < offset;
-                rest.is_due_elsewhere |=
-                    is_behind && found.is_some_and(|header| header.number == self.due);
-                if is_behind && found.is_none() && BatchHeader::is_begun(block, self.nonce) {
+                let is_after_bad_batch = self.offset < offset;
+                rest.is_due_elsewhere |= is_after_bad_batch
+                    && batch_header.is_some_and(|header| header.number == self.due);
+                if is_after_bad_batch
+                    && batch_header.is_none()
+                    && BatchHeader::is_begun(block, self.nonce)
+                {
                     rest.damaged_header.get_or_insert(offset);
                 }
             }

@@ -19,14 +19,14 @@ pub fn entry_lines(entry: &LogEntry) -> Vec<String> {
         kind,
         data,
     } = entry;
-    let what = match kind {
+    let description = match kind {
         EntryKind::Normal if data.is_empty() => "a leader's first entry".to_owned(),
         EntryKind::Normal => return envelope_lines(entry),
         EntryKind::ConfChange | EntryKind::ConfChangeV2 => {
             format!("change of members, {} bytes", data.len())
         }
     };
-    vec![format!("{index} term={term} {what}")]
+    vec![format!("{index} term={term} {description}")]
 }
 
 fn envelope_lines(entry: &LogEntry) -> Vec<String> {

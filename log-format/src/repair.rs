@@ -142,37 +142,40 @@ pub fn apply<D: Disk>(
     disk: &D,
     data: &Path,
     identity: &WalIdentity,
-    order: &RepairRequest,
+    request: &RepairRequest,
     entries: &[LogEntry],
     members: &[ConfState],
 ) -> Result<(), RepairError> {
     let _lock = wal::lock(disk, data)?;
-    let batch = order.damage.batch;
-    let plan = plan(disk, data, identity)?.filter(|plan| plan.order == *order);
+    let batch = request.damage.batch;
+    let plan = plan(disk, data, identity)?.filter(|plan| plan.order == *request);
     let plan = plan.ok_or(RepairError::Stale { batch })?;
     let bytes = match plan.fix {
         Fix::Bytes(bytes) => bytes,
         Fix::Records(header) => {
-            check_entries(order, entries)?;
+            check_entries(request, entries)?;
             let member_lists = plan.members.iter().chain(members);
             reproduce(&header, entries, member_lists).ok_or(RepairError::NotReproduced { batch })?
         }
     };
-    let file = disk.open(&order.damage.file, Access::ReadWrite)?;
-    file.write_at(order.damage.offset, &bytes)?;
+    let file = disk.open(&request.damage.file, Access::ReadWrite)?;
+    file.write_at(request.damage.offset, &bytes)?;
     file.sync_data()?;
     Ok(())
 }
 
-fn check_entries(order: &RepairRequest, entries: &[LogEntry]) -> Result<(), RepairError> {
-    let batch = order.damage.batch;
-    let is = entries
+fn check_entries(request: &RepairRequest, entries: &[LogEntry]) -> Result<(), RepairError> {
+    let batch = request.damage.batch;
+    let given_range = entries
         .first()
         .zip(entries.last())
         .map(|(first, last)| (first.index, last.index));
-    let follows = |pair: &[LogEntry]| matches!(pair, [one, next] if one.index.next() == next.index);
-    match order.need {
-        RepairInput::Records(need) if need.entries == is && entries.windows(2).all(follows) => {
+    let is_consecutive =
+        |pair: &[LogEntry]| matches!(pair, [previous, next] if previous.index.next() == next.index);
+    match request.need {
+        RepairInput::Records(need)
+            if need.entries == given_range && entries.windows(2).all(is_consecutive) =>
+        {
             Ok(())
         }
         RepairInput::Records(_) | RepairInput::Nothing => Err(RepairError::Entries { batch }),
@@ -195,9 +198,9 @@ fn reproduce<'a>(
             conf_state,
             durability: Durability::Sync,
         };
-        let mut again = batch::encode(&mut bytes, &batch);
-        batch::seal(&mut bytes, &mut again, header.nonce, header.number);
-        if again == *header {
+        let mut new_header = batch::encode(&mut bytes, &batch);
+        batch::seal(&mut bytes, &mut new_header, header.nonce, header.number);
+        if new_header == *header {
             return Some(bytes);
         }
     }
@@ -215,12 +218,12 @@ fn plan<D: Disk>(
         Err(RecoverError::Corrupt(damage)) => {
             let fix = headers::file_header(disk, &damage, identity, None)?;
             let fix = fix.ok_or_else(|| RecoverError::Corrupt(damage.clone()))?;
-            let order = RepairRequest {
+            let request = RepairRequest {
                 damage: *damage,
                 need: RepairInput::Nothing,
             };
             return Ok(Some(Plan {
-                order,
+                order: request,
                 fix: Fix::Bytes(fix),
                 members: Vec::new(),
             }));
@@ -287,11 +290,11 @@ fn fix<D: Disk>(
 /// Finds a repair for the damaged batch, which is the one expected where the walk ended.
 fn fix_batch<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
     let nonce = walk.tail.header.nonce;
-    let due = walk.tail.next;
+    let expected_number = walk.tail.next;
     let mut sector = vec![0; SECTOR];
     walk.tail.file.read_at(walk.tail.offset, &mut sector)?;
     match BatchHeader::read(&sector) {
-        Some(header) if header.nonce == nonce && header.number == due => {
+        Some(header) if header.nonce == nonce && header.number == expected_number => {
             let is_inside = walk.tail.offset.saturating_add(header.padded_bytes());
             let is_inside = is_inside <= walk.tail.header.file_bytes;
             Ok((is_inside && header.flags == 0).then(|| Fix::Records(Box::new(header))))

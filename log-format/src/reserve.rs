@@ -113,8 +113,8 @@ impl<D: Disk> Reserve<D> {
     /// Call it at the start and rarely afterwards, since it takes a moment. A disk that fills up
     /// meanwhile is no error.
     pub fn keep(&self) -> Result<SpaceState, DiskError> {
-        let making = self.data.join(NAME_IN_MAKING);
-        disk::remove_if_there(&*self.disk, &making)?;
+        let temporary_path = self.data.join(NAME_IN_MAKING);
+        disk::remove_if_there(&*self.disk, &temporary_path)?;
         let bytes = self.wanted_bytes()?;
         if self.holds(bytes)? {
             return self.state();
@@ -126,10 +126,10 @@ impl<D: Disk> Reserve<D> {
         }) {
             return self.state();
         }
-        match self.make(&making, bytes) {
+        match self.make(&temporary_path, bytes) {
             Ok(()) => self.state(),
             Err(error) => {
-                disk::remove_if_there(&*self.disk, &making)?;
+                disk::remove_if_there(&*self.disk, &temporary_path)?;
                 if error.is_full() {
                     self.state()
                 } else {
@@ -167,12 +167,15 @@ impl<D: Disk> Reserve<D> {
     /// system must allocate all of them.
     fn make(&self, path: &Path, bytes: u64) -> Result<(), DiskError> {
         let file = self.disk.create(path)?;
-        let mut at = 0;
-        let mut state = 0x9e37_79b9_7f4a_7c15;
-        while at < bytes {
-            let length = bytes.saturating_sub(at).min(PIECE);
-            file.write_at(at, &noise(&mut state, usize::try_from(length).unwrap_or(0)))?;
-            at = at.saturating_add(length);
+        let mut offset = 0;
+        let mut noise_state = 0x9e37_79b9_7f4a_7c15;
+        while offset < bytes {
+            let length = bytes.saturating_sub(offset).min(PIECE);
+            file.write_at(
+                offset,
+                &noise(&mut noise_state, usize::try_from(length).unwrap_or(0)),
+            )?;
+            offset = offset.saturating_add(length);
         }
         file.sync_data()?;
         self.disk.rename(path, &self.data.join(NAME))?;
@@ -181,12 +184,12 @@ impl<D: Disk> Reserve<D> {
 }
 
 fn noise(state: &mut u64, length: usize) -> Vec<u8> {
-    let mut piece = vec![0; length.next_multiple_of(8)];
-    for word in piece.as_chunks_mut().0 {
+    let mut bytes = vec![0; length.next_multiple_of(8)];
+    for word in bytes.as_chunks_mut().0 {
         *word = next(state).to_le_bytes();
     }
-    piece.truncate(length);
-    piece
+    bytes.truncate(length);
+    bytes
 }
 
 /// Marsaglia's xorshift: its bytes do not compress.

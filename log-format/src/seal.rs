@@ -68,13 +68,13 @@ impl Seal {
         Sha256::digest(self.hashed()).into()
     }
 
-    /// Whether this chapter continues `before`, which is `None` for the first chapter. It may
+    /// Whether this chapter continues `previous`, which is `None` for the first chapter. It may
     /// belong to another cluster that was forced to continue from there; only the log can prove
     /// that ([`crate::verify`]).
-    pub fn follows(&self, before: Option<&Self>) -> bool {
-        let (chapter, last, hash) = before
-            .map_or((0, LogIndex::default(), Hash::default()), |before| {
-                (before.chapter.get(), before.last.index, before.hash())
+    pub fn follows(&self, previous: Option<&Self>) -> bool {
+        let (chapter, last, hash) = previous
+            .map_or((0, LogIndex::default(), Hash::default()), |previous| {
+                (previous.chapter.get(), previous.last.index, previous.hash())
             });
         self.chapter.get() == chapter.saturating_add(1)
             && self.first.index == last.next()
@@ -92,11 +92,15 @@ impl Seal {
     fn hashed(&self) -> Vec<u8> {
         let mut members = Vec::new();
         self.members.append_to(&mut members);
-        let length = |length: usize| u16::try_from(length).unwrap_or(u16::MAX).to_le_bytes();
+        let length_bytes = |length_bytes: usize| {
+            u16::try_from(length_bytes)
+                .unwrap_or(u16::MAX)
+                .to_le_bytes()
+        };
         let mut bytes = Vec::with_capacity(FIXED + members.len());
         bytes.extend(MAGIC);
         bytes.extend(FORMAT.to_le_bytes());
-        bytes.extend(length(FIXED + members.len()));
+        bytes.extend(length_bytes(FIXED + members.len()));
         bytes.extend(self.cluster.get());
         bytes.extend(self.chapter.get().to_le_bytes());
         for position in [self.first, self.last] {
@@ -112,7 +116,7 @@ impl Seal {
             bytes.extend(part.root);
         }
         bytes.extend(self.previous);
-        bytes.extend(length(members.len()));
+        bytes.extend(length_bytes(members.len()));
         bytes.extend(members);
         bytes
     }

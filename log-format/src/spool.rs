@@ -269,9 +269,9 @@ impl<D: Disk> Spool<D> {
         let mut dropped = Vec::new();
         let mut rest = records;
         while !rest.is_empty() {
-            let (batch, left) = split(rest, limit, record::record_bytes);
+            let (batch, remaining) = split(rest, limit, record::record_bytes);
             self.append_batch(batch, &mut dropped)?;
-            rest = left;
+            rest = remaining;
         }
         Ok(dropped)
     }
@@ -345,8 +345,10 @@ impl<D: Disk> Spool<D> {
 
     /// Maximum bytes of a batch, header and padding included.
     fn batch_limit(&self) -> usize {
-        let room = self.setup.options.file_bytes.saturating_sub(BLOCK_BYTES);
-        usize::try_from(room).unwrap_or(usize::MAX).min(MAX_BATCH)
+        let usable_bytes = self.setup.options.file_bytes.saturating_sub(BLOCK_BYTES);
+        usize::try_from(usable_bytes)
+            .unwrap_or(usize::MAX)
+            .min(MAX_BATCH)
     }
 
     fn check(&self, records: &[SpoolRecord], limit: usize) -> Result<(), SpoolError> {
@@ -386,10 +388,10 @@ impl<D: Disk> Spool<D> {
         let header = record::encode(&mut bytes, &numbered);
         let size = header.padded_bytes();
         let offset = match (self.place, self.segments.back()) {
-            (Some(place), Some(segment))
-                if place.offset.saturating_add(size) <= segment.header.file_bytes =>
+            (Some(position), Some(segment))
+                if position.offset.saturating_add(size) <= segment.header.file_bytes =>
             {
-                place.offset
+                position.offset
             }
             _ => {
                 self.refuse_when_low()?;
@@ -444,12 +446,12 @@ impl<D: Disk> Spool<D> {
             .take()
             .map_err(|source| SpoolError::NoFile { source })?;
         let header = self.next_header(self.setup.options.file_bytes);
-        let named = blank
+        let rename_result = blank
             .file
             .write_at(0, &header.encode_as(SPOOL_MAGIC))
             .and_then(|()| blank.file.sync_data())
             .and_then(|()| wal::name_file(&*self.disk, &self.directory, blank, header.sequence));
-        let file = named.map_err(|source| self.poison(source))?;
+        let file = rename_result.map_err(|source| self.poison(source))?;
         self.push_file(file, header);
         Ok(())
     }
@@ -520,12 +522,12 @@ fn is_done_with<F>(segment: &Segment<F>, upto: OriginSequence) -> bool {
 /// As many of the first records as fit into a batch of this size, but at least one.
 fn split<T>(records: &[T], limit: usize, size: impl Fn(&T) -> usize) -> (&[T], &[T]) {
     let mut bytes = record::BATCH_OVERHEAD;
-    let over = records.iter().position(|record| {
+    let first_too_many = records.iter().position(|record| {
         bytes = bytes.saturating_add(size(record));
         limit < bytes
     });
     records
-        .split_at_checked(over.unwrap_or(records.len()).max(1))
+        .split_at_checked(first_too_many.unwrap_or(records.len()).max(1))
         .unwrap_or((records, &[]))
 }
 

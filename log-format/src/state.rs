@@ -149,20 +149,20 @@ pub fn write<D: Disk>(
     frames: impl Iterator<Item = Result<Vec<u8>, StateError>>,
 ) -> Result<(), SavedError> {
     let file = stage(disk, data)?;
-    let failed = |error| disk_error(error, &directory(data));
+    let to_disk_error = |error| disk_error(error, &directory(data));
     file.write_at(0, &header.encode())?;
-    let mut encoder = Sink::compress(file, HEADER_LENGTH as u64).map_err(failed)?;
+    let mut encoder = Sink::compress(file, HEADER_LENGTH as u64).map_err(to_disk_error)?;
     for frame in frames {
         let frame = frame?;
         encoder
             .write_all(&length_of(&frame))
             .and_then(|()| encoder.write_all(&frame))
-            .map_err(failed)?;
+            .map_err(to_disk_error)?;
     }
     Ok(encoder
         .finish()
-        .and_then(|mut rest| rest.flush())
-        .map_err(failed)?)
+        .and_then(|mut sink| sink.flush())
+        .map_err(to_disk_error)?)
 }
 
 /// Gives the staged file its name, durably.

@@ -80,20 +80,20 @@ impl fmt::Debug for Timestamp {
 /// Formats a duration in its two largest units, such as `2 h 5 min`.
 pub fn format_seconds(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
-    let mut left = seconds;
+    let mut remaining = seconds;
     let counts = units
         .into_iter()
-        .skip_while(|(length, _)| seconds < *length && *length != 1)
+        .skip_while(|(unit_seconds, _)| seconds < *unit_seconds && *unit_seconds != 1)
         .take(2)
-        .map(|(length, unit)| {
-            let count = left / length;
-            left %= length;
+        .map(|(unit_seconds, unit)| {
+            let count = remaining / unit_seconds;
+            remaining %= unit_seconds;
             (count, unit)
         });
-    let shown = counts
+    let parts = counts
         .enumerate()
-        .filter(|(place, (count, _))| *place == 0 || *count != 0);
-    shown
+        .filter(|(index, (count, _))| *index == 0 || *count != 0);
+    parts
         .map(|(_, (count, unit))| format!("{count} {unit}"))
         .collect::<Vec<_>>()
         .join(" ")

@@ -226,7 +226,7 @@ impl ExpectedChapters<'_> {
                 if self
                     .seals
                     .get(&chapter)
-                    .is_some_and(|here| *here != sealed.seal)
+                    .is_some_and(|local_hash| *local_hash != sealed.seal)
                 {
                     report.note(Problem::Differs { chapter });
                 }
@@ -390,7 +390,7 @@ impl<D: Disk + Clone> LogView<D> {
             .iter()
             .map(|seal| (seal.chapter, seal.hash()))
             .collect();
-        let mut claims = ExpectedChapters {
+        let mut expected = ExpectedChapters {
             seals,
             forced: BTreeSet::new(),
             keys: BTreeMap::new(),
@@ -406,10 +406,10 @@ impl<D: Disk + Clone> LogView<D> {
                     let envelope = report.count(&entry);
                     let events = envelope.iter().flat_map(|envelope| &envelope.events);
                     for recorded in events {
-                        claims.compare(&recorded.event, &mut report);
+                        expected.compare(&recorded.event, &mut report);
                     }
                     if entry.index <= self.hard_state.commit.max(report.sealed) {
-                        claims.due = claims.erased;
+                        expected.due = expected.erased;
                     }
                 }
                 Err(source) => report.note(Problem::Unreadable {
@@ -418,16 +418,16 @@ impl<D: Disk + Clone> LogView<D> {
                 }),
             }
         }
-        self.compare_erasures(&claims, &mut report);
+        self.compare_erasures(&expected, &mut report);
         for chapter in pruned
             .into_iter()
-            .filter(|number| !claims.erases_old || claims.erased < *number)
+            .filter(|number| !expected.erases_old || expected.erased < *number)
         {
             report.note(Problem::ErasedUnordered { chapter });
         }
         for (chapter, cluster) in forced_cluster_starts
             .into_iter()
-            .filter(|(_, before)| !claims.forced.contains(before))
+            .filter(|(_, previous_cluster)| !expected.forced.contains(previous_cluster))
         {
             report.note(Problem::Foreign { chapter, cluster });
         }
@@ -436,21 +436,21 @@ impl<D: Disk + Clone> LogView<D> {
 
     /// Compares the erased chapters with the log. Only the log proves an order to erase; a
     /// chapter's sidecar is this host's own.
-    fn compare_erasures(&self, claims: &ExpectedChapters<'_>, report: &mut Report) {
+    fn compare_erasures(&self, expected: &ExpectedChapters<'_>, report: &mut Report) {
         for chapter in self
             .erased
             .iter()
             .copied()
-            .filter(|chapter| claims.erased < *chapter)
+            .filter(|chapter| expected.erased < *chapter)
         {
             report.note(Problem::ErasedUnordered { chapter });
         }
-        let ordered = claims
+        let chapters_to_erase = expected
             .seals
             .keys()
             .copied()
-            .take_while(|chapter| *chapter <= claims.due);
-        for chapter in ordered {
+            .take_while(|chapter| *chapter <= expected.due);
+        for chapter in chapters_to_erase {
             if !chapter::is_noted_erased(&*self.disk, &self.data, chapter) {
                 report.note(Problem::NotErased { chapter });
             }
@@ -461,18 +461,18 @@ impl<D: Disk + Clone> LogView<D> {
     fn forced_cluster_starts(&self, seals: &[Seal]) -> Vec<(ChapterNumber, ClusterId)> {
         let this_cluster = self.identity.cluster;
         let clusters = seals.iter().map(|seal| (seal.chapter, seal.cluster));
-        let behind = seals.last().map(|seal| {
+        let next_chapter = seals.last().map(|seal| {
             (
                 ChapterNumber::new(seal.chapter.get().saturating_add(1)),
                 this_cluster,
             )
         });
-        let clusters: Vec<_> = clusters.chain(behind).collect();
-        let passes = |pair: &[(ChapterNumber, ClusterId)]| match pair {
+        let clusters: Vec<_> = clusters.chain(next_chapter).collect();
+        let cluster_change = |pair: &[(ChapterNumber, ClusterId)]| match pair {
             [(_, before), (chapter, after)] if before != after => Some((*chapter, *before)),
             _ => None,
         };
-        clusters.windows(2).filter_map(passes).collect()
+        clusters.windows(2).filter_map(cluster_change).collect()
     }
 
     fn empty_report(&self) -> Report {

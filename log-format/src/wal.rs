@@ -332,9 +332,8 @@ impl<D: Disk> Wal<D> {
         let Some(first) = batch.entries.first().map(|entry| entry.index) else {
             return Ok(());
         };
-        let follows =
-            |pair: &[LogEntry]| matches!(pair, [one, next] if one.index.next() == next.index);
-        if !index.takes(first) || !batch.entries.windows(2).all(follows) {
+        let is_consecutive = |pair: &[LogEntry]| matches!(pair, [previous, next] if previous.index.next() == next.index);
+        if !index.takes(first) || !batch.entries.windows(2).all(is_consecutive) {
             return Err(AppendError::Gap {
                 first,
                 last: index.last().index,
@@ -459,21 +458,23 @@ impl<F> Current<F> {
 /// data directory of an acknowledged log.
 fn make_directories<D: Disk>(disk: &D, data: &Path, directory: &Path) -> Result<(), DiskError> {
     let is_missing = |path: &Path| disk.list(path).is_err_and(|error| error.is_missing());
-    let missing = data
+    let missing_count = data
         .ancestors()
         .skip(1)
-        .take_while(|above| is_missing(above))
+        .take_while(|parent| is_missing(parent))
         .count();
     disk.create_dir(directory)?;
     disk.sync_dir(data)?;
-    for made in data.ancestors().take(missing + 1) {
-        let Some(above) = made.parent() else { break };
-        let above = if above.as_os_str().is_empty() {
+    for created in data.ancestors().take(missing_count + 1) {
+        let Some(parent) = created.parent() else {
+            break;
+        };
+        let parent = if parent.as_os_str().is_empty() {
             Path::new(".")
         } else {
-            above
+            parent
         };
-        match disk.sync_dir(above) {
+        match disk.sync_dir(parent) {
             // A directory that cannot be opened was not created here.
             Err(error) if error.source.kind() == io::ErrorKind::PermissionDenied => {}
             synced => synced?,
@@ -576,12 +577,12 @@ fn zero_again<F: DiskFile>(tail: &walk::Tail<F>) -> Result<(), DiskError> {
         .header
         .file_bytes
         .min(tail.offset.saturating_add(MAX_BATCH as u64));
-    let mut at = tail.offset;
-    while at < end {
-        let piece = end.saturating_sub(at).min(ZEROED_AT_ONCE);
+    let mut offset = tail.offset;
+    while offset < end {
+        let chunk_bytes = end.saturating_sub(offset).min(ZEROED_AT_ONCE);
         tail.file
-            .write_zeros_at(at, usize::try_from(piece).unwrap_or(BLOCK))?;
-        at = at.saturating_add(piece);
+            .write_zeros_at(offset, usize::try_from(chunk_bytes).unwrap_or(BLOCK))?;
+        offset = offset.saturating_add(chunk_bytes);
     }
     Ok(())
 }
@@ -618,9 +619,9 @@ fn scrub<F: DiskFile>(strays: &[(Arc<F>, Stray)]) -> Result<Vec<Stray>, DiskErro
         let end = offset.saturating_add(*length);
         let mut at = *offset;
         while at < end {
-            let piece = end.saturating_sub(at).min(BLOCK_BYTES);
-            file.write_at(at, &vec![0; usize::try_from(piece).unwrap_or(BLOCK)])?;
-            at = at.saturating_add(piece);
+            let chunk_bytes = end.saturating_sub(at).min(BLOCK_BYTES);
+            file.write_at(at, &vec![0; usize::try_from(chunk_bytes).unwrap_or(BLOCK)])?;
+            at = at.saturating_add(chunk_bytes);
         }
         file.sync_data()?;
     }

@@ -21,17 +21,22 @@ pub fn read_ceph_files(
     user: Option<&str>,
 ) -> Result<(CephPool, Password), CephConfigError> {
     let mut keys = values("ceph_keyring", keyring, "key")?;
-    let wanted =
+    let wanted_section =
         user.map(|name| format!("client.{}", name.strip_prefix("client.").unwrap_or(name)));
     keys.retain(|(name, _)| {
-        wanted
+        wanted_section
             .as_ref()
-            .map_or(name.starts_with("client."), |wanted| name == wanted)
+            .map_or(name.starts_with("client."), |wanted_section| {
+                name == wanted_section
+            })
     });
     let (client, key) = match keys.as_slice() {
         [only] => only,
         [] => {
-            let name = wanted.as_deref().unwrap_or("a client").escape_debug();
+            let name = wanted_section
+                .as_deref()
+                .unwrap_or("a client")
+                .escape_debug();
             let advice = "give what `ceph auth get client.palisade` prints";
             return Err((
                 "ceph_keyring",
@@ -45,10 +50,10 @@ pub fn read_ceph_files(
             ));
         }
     };
-    let all = values("ceph_config", config, "mon_host")?;
+    let monitor_entries = values("ceph_config", config, "mon_host")?;
     let monitor_entry = [client, "client", "global", ""]
         .into_iter()
-        .find_map(|name| all.iter().rfind(|entry| entry.0 == name));
+        .find_map(|name| monitor_entries.iter().rfind(|entry| entry.0 == name));
     let advice = "the file has no mon_host; give what `ceph config generate-minimal-conf` prints";
     let (_, monitors) = monitor_entry
         .cloned()
@@ -72,11 +77,11 @@ pub fn check_ceph_pool(
     }: &CephPool,
     key: &Password,
 ) -> Result<(), CephConfigError> {
-    let has_only = |text: &str, more: &str| {
+    let has_only = |text: &str, extra_characters: &str| {
         text.chars()
-            .all(|text| text.is_ascii_alphanumeric() || more.contains(text))
+            .all(|text| text.is_ascii_alphanumeric() || extra_characters.contains(text))
     };
-    for (member, text, more, most, form) in [
+    for (field, text, extra_characters, max_bytes, expected) in [
         (
             "ceph_config",
             monitors,
@@ -99,10 +104,13 @@ pub fn check_ceph_pool(
             "a user of Ceph, such as palisade",
         ),
     ] {
-        if !has_only(text, more) || !(1..=most).contains(&text.len()) || text.starts_with('-') {
+        if !has_only(text, extra_characters)
+            || !(1..=max_bytes).contains(&text.len())
+            || text.starts_with('-')
+        {
             return Err((
-                member,
-                format!("{:?} does not name {form}", format!("{text:.80}")),
+                field,
+                format!("{:?} does not name {expected}", format!("{text:.80}")),
             ));
         }
     }
@@ -117,19 +125,19 @@ pub fn check_ceph_pool(
 
 /// Returns the values of an option as pairs of section and value.
 fn values(
-    member: &'static str,
+    field: &'static str,
     text: &str,
     option: &str,
 ) -> Result<Vec<(String, String)>, CephConfigError> {
     if text.len() > MAX_FILE_BYTES {
         return Err((
-            member,
+            field,
             "the file has more than 32 KiB; leave out what clients do not need".to_owned(),
         ));
     }
     let text = user_text::decode(text.as_bytes()).text.replace("\\\n", "");
     let mut section = "";
-    let mut found = Vec::new();
+    let mut values = Vec::new();
     for line in text
         .lines()
         .filter_map(|line| line.split(['#', ';']).next())
@@ -147,8 +155,8 @@ fn values(
                 .eq(option.split('_'))
         {
             let words = Vec::from_iter(value.trim().trim_matches(['"', '\'']).split_whitespace());
-            found.push((section.to_owned(), words.join(" ")));
+            values.push((section.to_owned(), words.join(" ")));
         }
     }
-    Ok(found)
+    Ok(values)
 }

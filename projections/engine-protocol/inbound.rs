@@ -20,17 +20,17 @@ pub const USUAL_SIP_PORTS: [PortRange; 2] = [
 ];
 
 /// These ports and [`USUAL_SIP_PORTS`], sorted. No two ranges overlap.
-pub fn with_usual_sip_ports(more: impl IntoIterator<Item = PortRange>) -> Vec<PortRange> {
-    let mut all = Vec::from_iter(more.into_iter().chain(USUAL_SIP_PORTS));
-    all.sort_by_key(|range| range.first);
-    all.dedup_by(|later, earlier| {
-        let is_joined = later.first <= earlier.last;
-        if is_joined {
+pub fn with_usual_sip_ports(extra_ranges: impl IntoIterator<Item = PortRange>) -> Vec<PortRange> {
+    let mut ranges = Vec::from_iter(extra_ranges.into_iter().chain(USUAL_SIP_PORTS));
+    ranges.sort_by_key(|range| range.first);
+    ranges.dedup_by(|later, earlier| {
+        let overlaps = later.first <= earlier.last;
+        if overlaps {
             earlier.last = earlier.last.max(later.last);
         }
-        is_joined
+        overlaps
     });
-    all
+    ranges
 }
 
 /// The inputs of inbound rules that change independently of a server's definition. The rules

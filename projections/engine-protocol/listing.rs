@@ -74,14 +74,14 @@ impl Listed {
 
     fn parse(record: &[u8]) -> Option<(Vec<u8>, Self)> {
         let mut parts = record.splitn(8, |byte| *byte == b' ');
-        let mut word = || str::from_utf8(parts.next()?).ok();
+        let mut next_field = || str::from_utf8(parts.next()?).ok();
         let listed = Self {
-            kind: word()?.parse().ok()?,
-            mode: u32::from_str_radix(word()?, 8).ok()?,
-            owner: (word()?.parse().ok()?, word()?.parse().ok()?),
-            size: word()?.parse().ok()?,
-            modified: parse_time(word()?)?,
-            touched: parse_time(word()?)?,
+            kind: next_field()?.parse().ok()?,
+            mode: u32::from_str_radix(next_field()?, 8).ok()?,
+            owner: (next_field()?.parse().ok()?, next_field()?.parse().ok()?),
+            size: next_field()?.parse().ok()?,
+            modified: parse_time(next_field()?)?,
+            touched: parse_time(next_field()?)?,
         };
         let path = match parts.next()? {
             b"." => &[],
@@ -113,23 +113,23 @@ impl Listing {
     /// Reads a list, without its root folder, sockets and devices. The error is the start of a
     /// record that cannot be read.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let start = |record: &[u8]| {
+        let excerpt = |record: &[u8]| {
             String::from_utf8_lossy(record.get(..80).unwrap_or(record)).into_owned()
         };
         let mut records = bytes
             .strip_suffix(b"\0")
-            .ok_or_else(|| start(bytes))?
+            .ok_or_else(|| excerpt(bytes))?
             .split(|byte| *byte == 0);
         let first = records.next().unwrap_or_default();
         let began_at = str::from_utf8(first)
             .ok()
             .and_then(|text| parse_time(text.trim()));
         let mut listing = Self {
-            began_at: began_at.ok_or_else(|| start(first))?,
+            began_at: began_at.ok_or_else(|| excerpt(first))?,
             files: BTreeMap::new(),
         };
         for record in records {
-            let (path, listed) = Listed::parse(record).ok_or_else(|| start(record))?;
+            let (path, listed) = Listed::parse(record).ok_or_else(|| excerpt(record))?;
             if !path.is_empty() && "fdlp".contains(listed.kind) {
                 listing.files.insert(path, listed);
             }
@@ -165,11 +165,11 @@ impl Listing {
                     .is_some_and(|listed| listed.kind == 'd')
             })
         };
-        let gone = copy
+        let removed_paths = copy
             .files
             .keys()
             .filter(|path| !self.files.contains_key(*path) && is_in_kept_folder(path));
-        pass.removed = gone.cloned().collect();
+        pass.removed = removed_paths.cloned().collect();
         pass
     }
 }
@@ -229,14 +229,14 @@ mod tests {
             Listing::parse(&[Listing::first_record(whole.began_at), listed.record(path)].concat()),
             Ok(whole)
         );
-        for wrong in [
+        for invalid in [
             "",
             "Welcome\n7\0",
             "7\0f 644 0 0 1 1 1 ./a",
             "7\0f 644 0 0 1 1 1 ./a/../../b\0",
             "7\0f 644 ./a\0",
         ] {
-            assert!(Listing::parse(wrong.as_bytes()).is_err(), "{wrong}");
+            assert!(Listing::parse(invalid.as_bytes()).is_err(), "{invalid}");
         }
     }
 }

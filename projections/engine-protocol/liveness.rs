@@ -176,7 +176,7 @@ impl PoolLiveness {
     /// `flaws` is `None` if the state of the disks is unknown.
     pub fn new(pool: String, fault: Option<PoolFault>, flaws: Option<Vec<PoolFlaw>>) -> Self {
         let is_disk = |flaw: &PoolFlaw| matches!(flaw, PoolFlaw::FailingDisk(_));
-        let has_failing_disk = flaws.as_ref().map(|all| all.iter().any(is_disk));
+        let has_failing_disk = flaws.as_ref().map(|flaws| flaws.iter().any(is_disk));
         Self {
             pool,
             fault,

@@ -219,8 +219,8 @@ mod text {
     ) -> Result<T, D::Error> {
         let text = Option::<String>::deserialize(input)?;
         T::from_text(text.as_deref()).ok_or_else(|| {
-            let shown: String = text.unwrap_or_default().chars().take(64).collect();
-            D::Error::custom(format!("{shown:?} is not {}", T::EXAMPLE))
+            let excerpt: String = text.unwrap_or_default().chars().take(64).collect();
+            D::Error::custom(format!("{excerpt:?} is not {}", T::EXAMPLE))
         })
     }
 }

@@ -115,33 +115,33 @@ fn fill(template: &str, values: &[&dyn Display]) -> String {
     let (start, rest) = parts(template);
     debug_assert_eq!(template.matches('{').count(), values.len(), "{template}");
     rest.zip(values)
-        .fold(start.to_owned(), |text, ((_, words), value)| {
-            format!("{text}{value}{words}")
+        .fold(start.to_owned(), |text, ((_, literal), value)| {
+            format!("{text}{value}{literal}")
         })
 }
 
 fn find<'a>(code: &'static str, template: &str, text: &'a str) -> Option<Recognised<'a>> {
     let (start, rest) = parts(template);
-    let mut found = Recognised {
+    let mut recognised = Recognised {
         code,
         name: None,
         error: None,
     };
     let mut text = text.split_once(start)?.1;
-    for (hole, words) in rest {
-        let (value, after) = if words.is_empty() {
+    for (placeholder, literal) in rest {
+        let (value, after) = if literal.is_empty() {
             (text, "")
         } else {
-            text.split_once(words)?
+            text.split_once(literal)?
         };
-        match hole {
-            "name" => found.name = Some(value),
-            "error" => found.error = Some(value),
+        match placeholder {
+            "name" => recognised.name = Some(value),
+            "error" => recognised.error = Some(value),
             _ => {}
         }
         text = after;
     }
-    Some(found)
+    Some(recognised)
 }
 
 #[cfg(test)]
@@ -150,13 +150,21 @@ mod tests {
 
     #[test]
     fn each_sentence_is_recognised_with_its_values() {
-        let check = |all: &[(&'static str, &str)],
+        let check = |sentences: &[(&'static str, &str)],
                      recognise: fn(&str) -> Option<Recognised<'_>>| {
-            for (code, template) in all {
-                let holes = Vec::from_iter(parts(template).1.map(|(hole, _)| format!("<{hole}>")));
+            for (code, template) in sentences {
+                let placeholders = Vec::from_iter(
+                    parts(template)
+                        .1
+                        .map(|(placeholder, _)| format!("<{placeholder}>")),
+                );
                 let text = fill(
                     template,
-                    &Vec::from_iter(holes.iter().map(|hole| hole as &dyn Display)),
+                    &Vec::from_iter(
+                        placeholders
+                            .iter()
+                            .map(|placeholder| placeholder as &dyn Display),
+                    ),
                 );
                 let [name, error] =
                     ["<name>", "<error>"].map(|value| text.contains(value).then_some(value));

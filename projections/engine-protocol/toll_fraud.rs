@@ -50,9 +50,9 @@ impl TollOrders {
 
     /// Adds later orders, up to [`Self::MAX`] in each list.
     pub fn add(&mut self, later: Self) {
-        fn join<T: PartialEq>(list: &mut Vec<T>, mut more: Vec<T>) {
-            more.retain(|new| !list.contains(new));
-            list.extend(more);
+        fn join<T: PartialEq>(list: &mut Vec<T>, mut additions: Vec<T>) {
+            additions.retain(|new| !list.contains(new));
+            list.extend(additions);
             list.truncate(TollOrders::MAX);
         }
         join(&mut self.spared, later.spared);

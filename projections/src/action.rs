@@ -272,9 +272,9 @@ pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
 
 /// Whether an event is an audited action. The side effects of a task are bookkeeping.
 pub(crate) fn is_audited(event: &Event) -> bool {
-    let is_of_task = matches!(event, Event::Compute(event)
+    let is_task_side_effect = matches!(event, Event::Compute(event)
         if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.task.is_some()));
-    !is_of_task && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
+    !is_task_side_effect && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
 }
 
 /// The event that gives an entry's audit record its action; `None` if the entry has no record. An
@@ -395,16 +395,16 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
 
 /// The name of an audited event's action.
 pub(crate) fn action(event: &Event) -> &'static str {
-    let usual = audited(event.kind()).map_or("", |audited| audited.action);
+    let default_action = audited(event.kind()).map_or("", |audited| audited.action);
     match (event, account(event)) {
-        (Event::Compute(event), _) => compute_action(event).unwrap_or(usual),
+        (Event::Compute(event), _) => compute_action(event).unwrap_or(default_action),
         (Event::Access(AccessEvent::SessionsEnded(ended)), _)
             if ended.cause == SessionEnd::SignedOut =>
         {
             "session.sign-out"
         }
-        (Event::Denylist(DenylistEvent::AddressDelisted(gone)), _)
-            if gone.list == AddressList::Deny =>
+        (Event::Denylist(DenylistEvent::AddressDelisted(delisted)), _)
+            if delisted.list == AddressList::Deny =>
         {
             "address.unblock"
         }
@@ -428,10 +428,10 @@ pub(crate) fn action(event: &Event) -> &'static str {
                 Some((b"SSH", b"support/close")) => "support.close",
                 _ if noted.status >= 400 => "request.refuse",
                 Some((b"POST", b"/one-time-passwords")) => ONE_TIME_PASSWORD,
-                _ => usual,
+                _ => default_action,
             }
         }
-        _ => usual,
+        _ => default_action,
     }
 }
 

@@ -103,7 +103,7 @@ impl AlertTarget {
     }
 
     pub fn server(server: &Server) -> Self {
-        let named = Self::named(
+        let target = Self::named(
             SubjectKind::Server,
             &server.id.to_string(),
             &server.profile.name,
@@ -111,7 +111,7 @@ impl AlertTarget {
         Self {
             host: Some(server.place.host),
             server: Some(server.subject()),
-            ..named
+            ..target
         }
     }
 
@@ -171,20 +171,20 @@ pub fn with_error(alert: Alert, error: &str) -> Alert {
 }
 
 /// Whether the log has an open alert of one of these kinds about a subject.
-fn is_open(views: &ReadModels, about: &AlertTarget, kinds: &[AlertKind]) -> bool {
+fn is_open(views: &ReadModels, target: &AlertTarget, kinds: &[AlertKind]) -> bool {
     kinds
         .iter()
-        .any(|kind| views.mail.alerts.get(&about.id(*kind)).is_some())
+        .any(|kind| views.mail.alerts.get(&target.id(*kind)).is_some())
 }
 
 /// Whether a host and its engine service answer, as far as the log knows.
-fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
-    shown.is_active(host)
-        && shown
+fn is_working(hosting: Hosting<'_>, host: HostId) -> bool {
+    hosting.is_active(host)
+        && hosting
             .compute
             .host(host)
-            .is_none_or(|known| known.is_answering)
-        && shown
+            .is_none_or(|engine_host| engine_host.is_answering)
+        && hosting
             .compute
             .fault_since(host, &HostFault::Stalled)
             .is_none()
@@ -215,14 +215,18 @@ fn cut(text: &str) -> String {
 /// An alert's text with its error and its servers. `sees` says which customers the reader may see.
 pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
     let mut sentence = alert.text.clone();
-    let seen = Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.customer)));
-    if !alert.error.is_empty() && seen.len() == alert.servers.len() {
+    let visible_servers =
+        Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.customer)));
+    if !alert.error.is_empty() && visible_servers.len() == alert.servers.len() {
         sentence = format!("{sentence}: {}", alert.error);
     }
-    if alert.subject.kind == SubjectKind::Server || seen.is_empty() {
+    if alert.subject.kind == SubjectKind::Server || visible_servers.is_empty() {
         return sentence;
     }
-    format!("{sentence}; this affects {}", servers_text(&seen))
+    format!(
+        "{sentence}; this affects {}",
+        servers_text(&visible_servers)
+    )
 }
 
 /// Such as "3 servers of 2 customers: pbx1, pbx2 (acme), pbx3 (city-bank)".
@@ -234,11 +238,11 @@ fn servers_text(servers: &[&Subject]) -> String {
             .or_default()
             .push(&server.name);
     }
-    let mut left = MAX_NAMED_SERVERS;
+    let mut names_left = MAX_NAMED_SERVERS;
     let mut groups = Vec::from_iter(by_customer.iter_mut().map_while(|(customer, names)| {
         names.sort_unstable();
-        names.truncate(left);
-        left -= names.len();
+        names.truncate(names_left);
+        names_left -= names.len();
         (!names.is_empty()).then(|| format!("{} ({customer})", names.join(", ")))
     }));
     if servers.len() > MAX_NAMED_SERVERS {
@@ -255,13 +259,13 @@ fn servers_text(servers: &[&Subject]) -> String {
         .keys()
         .filter(|customer| **customer != SYSTEM)
         .count();
-    let whose = if customers == 0 {
+    let of_customers = if customers == 0 {
         String::new()
     } else {
         format!(" of {}", counted(customers, "customer"))
     };
     format!(
-        "{at_least}{}{whose}: {}",
+        "{at_least}{}{of_customers}: {}",
         counted(servers.len(), "server"),
         groups.join(", ")
     )

@@ -227,7 +227,7 @@ impl Backtest {
     /// An attack below the limits of these settings gets no sanction.
     fn apply_limits(&self, observed: AttackObserved) -> AttackObserved {
         let settings = self.model.settings();
-        let counts = match observed.rule {
+        let is_over_limit = match observed.rule {
             Rule::BadRegistrations => settings.bad_registrations_per_minute <= observed.count,
             Rule::BlockedUserAgent => settings.blocks_agent(&observed.user_agent),
             Rule::SlowGuessing
@@ -253,7 +253,7 @@ impl Backtest {
             | Rule::Reflection
             | Rule::AccountFraud => true,
         };
-        if counts {
+        if is_over_limit {
             observed
         } else {
             AttackObserved {
@@ -459,15 +459,15 @@ impl Penalties {
     fn add(&mut self, source: IpNet, penalty: Penalty) {
         let is_full = self.by_source.len() >= MAX_PENALTIES;
         match self.by_source.get_mut(&source) {
-            Some(held) => {
-                let since = held.since;
-                let blocks = held.blocks.saturating_add(1);
-                let hardest = if held.sanction < penalty.sanction {
+            Some(existing) => {
+                let since = existing.since;
+                let blocks = existing.blocks.saturating_add(1);
+                let hardest = if existing.sanction < penalty.sanction {
                     penalty
                 } else {
-                    *held
+                    *existing
                 };
-                *held = Penalty {
+                *existing = Penalty {
                     since,
                     blocks,
                     ..hardest
@@ -492,17 +492,17 @@ impl Penalties {
         self.left_out
     }
 
-    /// The sources with a different result in `others`, in order of change and source.
-    pub fn compare(&self, others: &Self) -> Vec<Difference> {
+    /// The sources with a different result in `other`, in order of change and source.
+    pub fn compare(&self, other: &Self) -> Vec<Difference> {
         let sources = self
             .by_source
             .keys()
-            .chain(others.by_source.keys().filter(|source| {
+            .chain(other.by_source.keys().filter(|source| {
                 !self.by_source.contains_key(source) // Those of both come with the first.
             }));
         let differences = sources.filter_map(|source| {
             let was = self.by_source.get(source).copied();
-            let would = others.by_source.get(source).copied();
+            let would = other.by_source.get(source).copied();
             let change = match (was, would) {
                 (None, Some(_)) => Change::Blocked,
                 (Some(_), None) => Change::Spared,

@@ -196,8 +196,8 @@ impl<T> BlockTable<T> {
     /// Whether the table has space for a firm block after `earlier` other blocks of the same entry,
     /// each of which uses a free slot or replaces a soft block.
     pub(crate) fn has_room_after(&self, earlier: usize, address: IpAddr) -> bool {
-        let places = self.limit.saturating_add(self.soft_ends.len());
-        self.by_address.len().saturating_add(earlier) < places
+        let slots = self.limit.saturating_add(self.soft_ends.len());
+        self.by_address.len().saturating_add(earlier) < slots
             || self.by_address.contains_key(&address)
     }
 
@@ -217,8 +217,8 @@ impl<T> BlockTable<T> {
         address: Option<IpAddr>,
     ) -> impl Iterator<Item = (IpAddr, &[Block<T>])> {
         let first = address.map_or(Bound::Unbounded, Bound::Excluded);
-        let behind = self.by_address.range((first, Bound::Unbounded));
-        behind.map(|(address, blocks)| (*address, blocks.as_slice()))
+        let later_addresses = self.by_address.range((first, Bound::Unbounded));
+        later_addresses.map(|(address, blocks)| (*address, blocks.as_slice()))
     }
 
     /// The details of all blocks.
@@ -254,14 +254,14 @@ impl<T> BlockTable<T> {
         direct
             .into_iter()
             .chain(around)
-            .max_by_key(|held| (held.sanction, held.until))
+            .max_by_key(|live_block| (live_block.sanction, live_block.until))
     }
 
     /// The live blocks of an address's ports, including those that apply at only one system.
     pub(crate) fn blocked_ports(
         &self,
         address: IpAddr,
-        asked: Option<u16>,
+        wanted_port: Option<u16>,
         now: Timestamp,
     ) -> BlockedPorts {
         let live = || {
@@ -270,14 +270,14 @@ impl<T> BlockTable<T> {
                 .filter(|block| block.is_live(now))
         };
         let blocks = || live().filter_map(|block| Some((block.scope.port()?, block)));
-        let of_asked = blocks()
-            .filter(|(port, _)| Some(*port) == asked)
+        let blocks_of_port = blocks()
+            .filter(|(port, _)| Some(*port) == wanted_port)
             .map(|(_, block)| block.held(address));
         BlockedPorts {
-            asked: of_asked.max_by_key(|held| (held.sanction, held.until)),
+            asked: blocks_of_port.max_by_key(|live_block| (live_block.sanction, live_block.until)),
             others: blocks()
                 .map(|(port, _)| port)
-                .filter(|port| Some(*port) != asked)
+                .filter(|port| Some(*port) != wanted_port)
                 .collect::<BTreeSet<_>>()
                 .len(),
         }
@@ -395,29 +395,29 @@ impl<T> BlockTable<T> {
         while let Some(other) = self.displaced_by(address) {
             self.evict(other);
         }
-        let (before, after) = match self.by_address.entry(address) {
-            Entry::Vacant(place) => {
-                let after = End::of(std::slice::from_ref(&block));
-                place.insert(vec![block]);
-                (None, after)
+        let (old_end, new_end) = match self.by_address.entry(address) {
+            Entry::Vacant(entry) => {
+                let new_end = End::of(std::slice::from_ref(&block));
+                entry.insert(vec![block]);
+                (None, new_end)
             }
-            Entry::Occupied(mut place) => {
-                let blocks = place.get_mut();
+            Entry::Occupied(mut entry) => {
+                let blocks = entry.get_mut();
                 if blocks
                     .iter()
                     .any(|other| other.is_live(at) && other.covers(&block))
                 {
                     return;
                 }
-                let before = End::of(blocks);
+                let old_end = End::of(blocks);
                 blocks.retain(|other| other.is_live(at) && !block.covers(other));
                 let is_alike = |other: &Block<T>| other.system.is_some() == block.system.is_some();
-                let most = if block.system.is_some() {
+                let max_blocks = if block.system.is_some() {
                     MAX_BLOCKS_AT_SYSTEMS
                 } else {
                     MAX_BLOCKS_OF_ADDRESS
                 };
-                if most <= blocks.iter().filter(|other| is_alike(other)).count() {
+                if max_blocks <= blocks.iter().filter(|other| is_alike(other)).count() {
                     blocks.sort_by_key(|other| {
                         (!is_alike(other), other.until, other.scope, other.id)
                     });
@@ -425,16 +425,16 @@ impl<T> BlockTable<T> {
                     self.evicted = self.evicted.saturating_add(1);
                 }
                 blocks.push(block);
-                (Some(before), End::of(blocks))
+                (Some(old_end), End::of(blocks))
             }
         };
-        if before == Some(after) {
+        if old_end == Some(new_end) {
             return;
         }
-        if let Some(before) = before {
-            self.ends_mut(before).remove(&(before.until, address));
+        if let Some(old_end) = old_end {
+            self.ends_mut(old_end).remove(&(old_end.until, address));
         }
-        self.ends_mut(after).insert((after.until, address));
+        self.ends_mut(new_end).insert((new_end.until, address));
     }
 
     /// The address that a new one displaces from a full table: one with only soft blocks, or else
@@ -478,13 +478,13 @@ impl<T> BlockTable<T> {
         let Some(mut blocks) = self.by_address.remove(&base) else {
             return;
         };
-        let before = End::of(&blocks);
-        self.ends_mut(before).remove(&(before.until, base));
+        let old_end = End::of(&blocks);
+        self.ends_mut(old_end).remove(&(old_end.until, base));
         blocks
             .retain(|block| !(block.is_of_network(base) && block.network(base) == network.trunc()));
         if !blocks.is_empty() {
-            let after = End::of(&blocks);
-            self.ends_mut(after).insert((after.until, base));
+            let new_end = End::of(&blocks);
+            self.ends_mut(new_end).insert((new_end.until, base));
             self.by_address.insert(base, blocks);
         }
     }

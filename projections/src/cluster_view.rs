@@ -103,12 +103,12 @@ impl ClusterView {
 
     /// The dangers that the hosts which answer have noticed, one for each host and kind.
     pub fn dangers(&self) -> Vec<Danger> {
-        let heard = self
+        let answering_hosts = self
             .hosts
             .iter()
             .filter(|host| host.unknown_since.is_none());
         let mut dangers = Vec::from_iter(
-            heard
+            answering_hosts
                 .flat_map(|host| &host.status)
                 .flat_map(|status| status.dangers.clone()),
         );

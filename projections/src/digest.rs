@@ -52,8 +52,8 @@ impl CanonicalHasher {
             .get_mut(self.filled..)
             .and_then(|free| free.get_mut(..bytes.len()))
         {
-            Some(room) => {
-                room.copy_from_slice(bytes);
+            Some(slot) => {
+                slot.copy_from_slice(bytes);
                 self.filled += bytes.len();
             }
             None => self.flush_with(bytes),

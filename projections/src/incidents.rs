@@ -81,7 +81,7 @@ pub struct Incident {
 
 /// The incident for an event, if the event needs attention. `name_of` returns the names of hosts.
 pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
-    let of_host = |kind, host, text: &dyn Fn(&str) -> String| {
+    let host_incident = |kind, host, text: &dyn Fn(&str) -> String| {
         let name = name_of(host);
         Some(Incident {
             kind,
@@ -92,12 +92,12 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
     };
     match event {
         Event::Host(HostEvent::Inactive(HostInactive { host, last_heard })) => {
-            of_host(IncidentKind::HostInactive, *host, &|name| {
+            host_incident(IncidentKind::HostInactive, *host, &|name| {
                 format!("{name} has not answered since {last_heard}")
             })
         }
         Event::Host(HostEvent::Active(event)) => {
-            of_host(IncidentKind::HostActive, event.host, &|name| {
+            host_incident(IncidentKind::HostActive, event.host, &|name| {
                 format!("{name} answers again")
             })
         }
@@ -108,7 +108,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             to: _,
         })) => {
             let text = |name: &str| format!("{name} lost {count} stored observations of attacks");
-            of_host(IncidentKind::ObservationsLost, *host, &text)
+            host_incident(IncidentKind::ObservationsLost, *host, &text)
         }
         Event::Host(HostEvent::Switched(HostSwitched {
             host,
@@ -122,7 +122,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
                     note.visible()
                 )
             };
-            of_host(IncidentKind::HostOpened, *host, &text)
+            host_incident(IncidentKind::HostOpened, *host, &text)
         }
         Event::Host(HostEvent::ProtectionTested(tested)) => unprotected(tested, name_of),
         Event::Host(
@@ -141,12 +141,12 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             until: _,
         })) => {
             let is_address = network.prefix_len() == network.max_prefix_len();
-            let shown = if is_address {
+            let network_text = if is_address {
                 network.addr().to_string()
             } else {
                 network.to_string()
             };
-            let text = format!("{shown} is blocked permanently after {blocks} blocks");
+            let text = format!("{network_text} is blocked permanently after {blocks} blocks");
             Some(Incident {
                 kind: IncidentKind::BlockedForGood,
                 host: None,
@@ -226,7 +226,7 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
         rule,
         ..
     } = noted;
-    let about = |kind, address: &IpAddr, text| {
+    let address_incident = |kind, address: &IpAddr, text| {
         Some(Incident {
             kind,
             host: None,
@@ -238,11 +238,11 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
         let text = format!(
             "packets with the forged source {source} attack {victim}; {source} is not blocked"
         );
-        return about(IncidentKind::SpoofSuspected, source, text);
+        return address_incident(IncidentKind::SpoofSuspected, source, text);
     }
     if *kind == NoteKind::TargetUnderAttack {
         let rule = rule.map_or("many sources", Rule::name);
-        return about(
+        return address_incident(
             IncidentKind::TargetUnderAttack,
             victim,
             format!("{victim} is under attack from many addresses: {rule}"),
@@ -254,7 +254,7 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
             fraud_calls(noted),
             fraud_origin(noted)
         );
-        return about(IncidentKind::AccountFraud, source, text);
+        return address_incident(IncidentKind::AccountFraud, source, text);
     }
     None
 }

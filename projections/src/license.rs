@@ -107,30 +107,30 @@ impl LicenseFile {
 
     /// Finds the licence in a file, which may have other text around it.
     pub fn read(bytes: &[u8]) -> Result<Self, LicenseRefused> {
-        let wrong = |why: String| Err(LicenseRefused::NoFile(why));
+        let not_a_license = |why: String| Err(LicenseRefused::NoFile(why));
         if bytes.len() > MAX_FILE_BYTES {
-            return wrong(format!("it has more than {MAX_FILE_BYTES} bytes"));
+            return not_a_license(format!("it has more than {MAX_FILE_BYTES} bytes"));
         }
         let text = kept(bytes);
         let begin = kept(BEGIN.as_bytes());
         let end = kept(END.as_bytes());
         let Some((_, rest)) = text.split_once(&begin) else {
             return match text.is_empty() {
-                true => wrong("it is empty".to_owned()),
-                false => wrong(format!(
+                true => not_a_license("it is empty".to_owned()),
+                false => not_a_license(format!(
                     "it begins with {}",
                     quoted(String::from_utf8_lossy(bytes).trim())
                 )),
             };
         };
         if rest.contains(&begin) {
-            return wrong("it holds several licences".to_owned());
+            return not_a_license("it holds several licences".to_owned());
         }
         let Some((signed, _)) = rest
             .split_once(&end)
             .filter(|(signed, _)| signed.len() <= MAX_SIGNED)
         else {
-            return wrong("its end is missing".to_owned());
+            return not_a_license("its end is missing".to_owned());
         };
         let (claims, signature) = signed.split_at(signed.rfind('}').map_or(0, |brace| brace + 1));
         Ok(Self {
@@ -220,13 +220,13 @@ fn terms(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
         return Err("it allows no host".to_owned());
     }
     let time = |text: String| {
-        let wrong = || {
+        let invalid_time = || {
             format!(
                 "{} is not a time such as 2030-12-31T23:59:59Z",
                 quoted(&text)
             )
         };
-        Timestamp::parse(&text).ok_or_else(wrong)
+        Timestamp::parse(&text).ok_or_else(invalid_time)
     };
     Ok(LicenseTerms {
         key: read_key(&id)?,

@@ -69,8 +69,8 @@ impl<T: Listed> NetworkList<T> {
         now: Timestamp,
     ) -> impl Iterator<Item = (IpNet, &T)> {
         let first = network.map_or(Bound::Unbounded, Bound::Excluded);
-        let behind = self.entries.range((first, Bound::Unbounded));
-        behind
+        let following = self.entries.range((first, Bound::Unbounded));
+        following
             .filter(move |(_, value)| value.lasts(now))
             .map(|(network, value)| (*network, value))
     }

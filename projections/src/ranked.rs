@@ -30,48 +30,48 @@ impl<T: Ord + Copy> Ranked<T> {
 
     /// Adds an item, unless it is there already.
     pub(crate) fn insert(&mut self, item: T) {
-        let number = self.chunk_of(&item);
-        let Some(chunk) = self.chunks.get_mut(number) else {
+        let chunk_index = self.chunk_of(&item);
+        let Some(chunk) = self.chunks.get_mut(chunk_index) else {
             self.chunks.push(vec![item]);
             self.len += 1;
             return;
         };
-        let Err(place) = chunk.binary_search(&item) else {
+        let Err(offset) = chunk.binary_search(&item) else {
             return;
         };
-        chunk.insert(place, item);
+        chunk.insert(offset, item);
         self.len += 1;
         if chunk.len() > MAX_CHUNK {
             let upper = chunk.split_off(MAX_CHUNK / 2);
-            self.chunks.insert(number + 1, upper);
+            self.chunks.insert(chunk_index + 1, upper);
         }
     }
 
     pub(crate) fn remove(&mut self, item: &T) {
-        let number = self.chunk_of(item);
-        let Some(chunk) = self.chunks.get_mut(number) else {
+        let chunk_index = self.chunk_of(item);
+        let Some(chunk) = self.chunks.get_mut(chunk_index) else {
             return;
         };
-        let Ok(place) = chunk.binary_search(item) else {
+        let Ok(offset) = chunk.binary_search(item) else {
             return;
         };
-        chunk.remove(place);
+        chunk.remove(offset);
         self.len -= 1;
         if chunk.is_empty() {
-            self.chunks.remove(number);
+            self.chunks.remove(chunk_index);
         } else {
             // Many removals would otherwise leave a chunk for each item.
-            self.merge(number);
-            self.merge(number.saturating_sub(1));
+            self.merge(chunk_index);
+            self.merge(chunk_index.saturating_sub(1));
         }
     }
 
     /// Joins a chunk with the next one if both are small.
-    fn merge(&mut self, number: usize) {
-        let len = |number: usize| self.chunks.get(number).map_or(MAX_CHUNK, Vec::len);
-        if len(number) + len(number + 1) <= MAX_CHUNK / 2 {
-            let next = self.chunks.remove(number + 1);
-            if let Some(chunk) = self.chunks.get_mut(number) {
+    fn merge(&mut self, chunk_index: usize) {
+        let len = |chunk_index: usize| self.chunks.get(chunk_index).map_or(MAX_CHUNK, Vec::len);
+        if len(chunk_index) + len(chunk_index + 1) <= MAX_CHUNK / 2 {
+            let next = self.chunks.remove(chunk_index + 1);
+            if let Some(chunk) = self.chunks.get_mut(chunk_index) {
                 chunk.extend(&next);
             }
         }
@@ -79,22 +79,33 @@ impl<T: Ord + Copy> Ranked<T> {
 
     /// The number of smaller items; `None` if this one is not in the set.
     pub(crate) fn position(&self, item: &T) -> Option<usize> {
-        let number = self.chunk_of(item);
-        let place = self.chunks.get(number)?.binary_search(item).ok()?;
-        Some(self.chunks.iter().take(number).map(Vec::len).sum::<usize>() + place)
+        let chunk_index = self.chunk_of(item);
+        let offset = self.chunks.get(chunk_index)?.binary_search(item).ok()?;
+        Some(
+            self.chunks
+                .iter()
+                .take(chunk_index)
+                .map(Vec::len)
+                .sum::<usize>()
+                + offset,
+        )
     }
 
     /// The items from a position on, in order.
     pub(crate) fn iter_from(&self, position: usize) -> impl Iterator<Item = T> {
-        let mut number = 0;
+        let mut chunk_index = 0;
         let mut skip = position;
-        while let Some(chunk) = self.chunks.get(number).filter(|chunk| chunk.len() <= skip) {
+        while let Some(chunk) = self
+            .chunks
+            .get(chunk_index)
+            .filter(|chunk| chunk.len() <= skip)
+        {
             skip -= chunk.len();
-            number += 1;
+            chunk_index += 1;
         }
         self.chunks
             .iter()
-            .skip(number)
+            .skip(chunk_index)
             .flatten()
             .skip(skip)
             .copied()

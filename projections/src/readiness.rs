@@ -139,7 +139,7 @@ impl HostForecast<'_> {
     /// Why one of the host's servers would not come back automatically, or would not work then.
     pub fn gap_of(
         &self,
-        shown: Hosting<'_>,
+        hosting: Hosting<'_>,
         cluster: &ClusterView,
         server: &Server,
         outcome: Survival<'_>,
@@ -149,7 +149,7 @@ impl HostForecast<'_> {
                 .contains(&server.id)
                 .then_some(GapKind::NoRoom)
         };
-        gap_of_outcome(shown, cluster, server, outcome).or_else(lacks_memory)
+        gap_of_outcome(hosting, cluster, server, outcome).or_else(lacks_memory)
     }
 }
 
@@ -189,11 +189,11 @@ pub struct AlertReach {
 }
 
 impl AlertReach {
-    pub fn of(shown: Hosting<'_>) -> Self {
-        let views = shown.views;
-        let mail = &shown.views.mail;
+    pub fn of(hosting: Hosting<'_>) -> Self {
+        let views = hosting.views;
+        let mail = &hosting.views.mail;
         Self {
-            addresses: mail.alert_addresses(&views.accounts, shown.compute),
+            addresses: mail.alert_addresses(&views.accounts, hosting.compute),
             has_mail_server: mail.server.is_some(),
             accepted_at: mail.proven_at(),
             has_webhook: !views.settings.current().webhook.is_empty(),
@@ -245,66 +245,70 @@ pub struct Readiness<'a> {
 }
 
 impl<'a> Readiness<'a> {
-    /// The readiness according to the log alone. `sees` selects the servers that the reader may
-    /// see.
-    pub fn of(shown: Hosting<'a>, cluster: &ClusterView, sees: impl Fn(&Server) -> bool) -> Self {
-        Self::measured(shown, cluster, &MemoryInUse::new(), sees)
+    /// The readiness according to the log alone. `is_visible` selects the servers that the reader
+    /// may see.
+    pub fn of(
+        hosting: Hosting<'a>,
+        cluster: &ClusterView,
+        is_visible: impl Fn(&Server) -> bool,
+    ) -> Self {
+        Self::measured(hosting, cluster, &MemoryInUse::new(), is_visible)
     }
 
     /// The readiness as from [`Self::of`], but each failover is also judged by the memory in use.
     pub fn measured(
-        shown: Hosting<'a>,
+        hosting: Hosting<'a>,
         cluster: &ClusterView,
         memory: &MemoryInUse,
-        sees: impl Fn(&Server) -> bool,
+        is_visible: impl Fn(&Server) -> bool,
     ) -> Self {
         let mut hosts = Vec::from_iter(
-            hosts_for_servers(shown.views).map(|host| forecast(shown, cluster, host)),
+            hosts_for_servers(hosting.views).map(|host| forecast(hosting, cluster, host)),
         );
         for host in &mut hosts {
             host.short_of_memory = memory::short_of_memory(host, memory);
-            host.outcomes.retain(|(server, _)| sees(server));
+            host.outcomes.retain(|(server, _)| is_visible(server));
         }
         let is_backed_up = |server: &&Server| {
-            sees(server)
+            is_visible(server)
                 && server.profile.exclusion != BackupExclusion::Always
-                && shown.compute.taken_over_by(server.id).is_none()
-                && shown.compute.source_server(server.id).is_none()
+                && hosting.compute.taken_over_by(server.id).is_none()
+                && hosting.compute.source_server(server.id).is_none()
         };
         let backups = Vec::from_iter(
-            shown
+            hosting
                 .compute
                 .servers()
                 .filter(is_backed_up)
-                .map(|server| backed_up(shown, server)),
+                .map(|server| backed_up(hosting, server)),
         );
-        let alerts = AlertReach::of(shown);
+        let alerts = AlertReach::of(hosting);
 
         let outcomes = hosts.iter().flat_map(|host| {
             host.outcomes
                 .iter()
                 .map(move |(server, outcome)| (host, *server, *outcome))
         });
-        let found = outcomes
+        let server_gaps = outcomes
             .filter_map(|(host, server, outcome)| {
-                Some((host.gap_of(shown, cluster, server, outcome)?, server))
+                Some((host.gap_of(hosting, cluster, server, outcome)?, server))
             })
             .chain(
-                shown
+                hosting
                     .compute
                     .misplaced()
                     .into_iter()
-                    .filter(|server| sees(server))
+                    .filter(|server| is_visible(server))
                     .map(|server| (GapKind::Misplaced, server)),
             )
-            .chain(gaps_of_forwards(shown, &hosts))
+            .chain(gaps_of_forwards(hosting, &hosts))
             .chain(
                 hosts
                     .iter()
-                    .flat_map(|host| beyond_hook_limits(shown.compute, host)),
+                    .flat_map(|host| beyond_hook_limits(hosting.compute, host)),
             )
             .chain(backups.iter().filter_map(|backed_up| {
-                Some((gap_of_backups(shown, backed_up)?, backed_up.server))
+                Some((gap_of_backups(hosting, backed_up)?, backed_up.server))
             }))
             .chain(
                 backups
@@ -312,7 +316,7 @@ impl<'a> Readiness<'a> {
                     .filter_map(|backed_up| Some((backed_up.restore_test_gap?, backed_up.server))),
             );
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
-        found.for_each(|(kind, server)| by_kind.entry(kind).or_default().push(server));
+        server_gaps.for_each(|(kind, server)| by_kind.entry(kind).or_default().push(server));
         by_kind.values_mut().for_each(|servers| {
             servers.sort_by_key(|server| &server.profile.name);
             servers.dedup_by_key(|server| server.id);
@@ -331,16 +335,16 @@ impl<'a> Readiness<'a> {
 }
 
 /// What the death of this host would mean now.
-pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
+pub fn forecast<'a>(hosting: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
     let is_out = |host_id| {
         host_id == host
-            || shown
+            || hosting
                 .compute
                 .fault_since(host_id, &HostFault::Stalled)
                 .is_some()
     };
     let keeps_majority = cluster.keeps_majority_without(is_out);
-    let outcomes = shown.compute.forecast(host, keeps_majority, shown.now);
+    let outcomes = hosting.compute.forecast(host, keeps_majority, hosting.now);
     HostForecast {
         host,
         keeps_majority,
@@ -351,12 +355,12 @@ pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> 
 
 /// Why a server with this failover outcome would not come back automatically.
 pub fn gap_of_outcome(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     cluster: &ClusterView,
     server: &Server,
     outcome: Survival<'_>,
 ) -> Option<GapKind> {
-    let compute = shown.compute;
+    let compute = hosting.compute;
     let is_copied = || {
         compute.plans_of(server).any(|plan| {
             plan.schedule.destination.is_host()
@@ -365,7 +369,7 @@ pub fn gap_of_outcome(
         })
     };
     Some(match outcome {
-        Survival::FailsOver(_) => return gap_of_address(shown, server),
+        Survival::FailsOver(_) => return gap_of_address(hosting, server),
         Survival::SwitchedOff(_) => return None,
         Survival::NoReplica
         | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
@@ -408,7 +412,7 @@ pub fn gap_of_outcome(
             FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldReplica,
             FailoverHold::NoRoom => GapKind::NoRoom,
             FailoverHold::AddressStays if compute.is_tied_to_host(server) => {
-                gap_of_address(shown, server).unwrap_or(GapKind::AddressStays)
+                gap_of_address(hosting, server).unwrap_or(GapKind::AddressStays)
             }
             FailoverHold::AddressStays => GapKind::AddressStays,
         },
@@ -420,9 +424,9 @@ fn unreached_standby<'a>(
     compute: &'a Compute,
     server: &Server,
 ) -> Option<(HostId, &'a ServerNetwork)> {
-    compute.recoveries(server).find_map(|at| {
-        let (network, _) = compute.lost_uplink(at.host, &server.profile.nics)?;
-        Some((at.host, compute.network(network)?))
+    compute.recoveries(server).find_map(|recovery| {
+        let (network, _) = compute.lost_uplink(recovery.host, &server.profile.nics)?;
+        Some((recovery.host, compute.network(network)?))
     })
 }
 
@@ -430,7 +434,7 @@ fn unreached_standby<'a>(
 fn unfit_standby(compute: &Compute, server: &Server) -> Option<HostId> {
     compute
         .recoveries(server)
-        .map(|at| at.host)
+        .map(|recovery| recovery.host)
         .find(|host| compute.lacks_processor_for(*host, &server.profile))
 }
 
@@ -438,16 +442,16 @@ fn unfit_standby(compute: &Compute, server: &Server) -> Option<HostId> {
 /// by reason. That is not a gap: they fail over as well as any others, and many networks allow
 /// nothing else.
 pub fn left_to_majority<'a>(
-    shown: Hosting<'a>,
-    sees: impl Fn(&Server) -> bool,
+    hosting: Hosting<'a>,
+    is_visible: impl Fn(&Server) -> bool,
 ) -> BTreeMap<MajorityReason, Vec<&'a Server>> {
     let mut by_reason: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let running = shown
+    let running = hosting
         .compute
         .servers()
-        .filter(|server| server.is_on && sees(server));
+        .filter(|server| server.is_on && is_visible(server));
     for (reason, server) in
-        running.filter_map(|server| Some((shown.majority_reason(server)?, server)))
+        running.filter_map(|server| Some((hosting.majority_reason(server)?, server)))
     {
         by_reason.entry(reason).or_default().push(server);
     }
@@ -471,28 +475,30 @@ fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, server: &Server) -> Opti
 
 /// A shared address stays at a dead host as long as one of its servers does.
 fn gaps_of_forwards<'a>(
-    shown: Hosting<'a>,
+    hosting: Hosting<'a>,
     hosts: &[HostForecast<'a>],
 ) -> Vec<(GapKind, &'a Server)> {
-    let all = || {
+    let servers_with_forwards = || {
         hosts
             .iter()
             .flat_map(|host| &host.outcomes)
             .filter_map(|(server, outcome)| {
-                Some((*server, outcome, shown.compute.forwards_of(server.id)?))
+                Some((*server, outcome, hosting.compute.forwards_of(server.id)?))
             })
     };
-    let tied = BTreeMap::from_iter(all().filter_map(|(server, outcome, forwards)| {
-        let stays = server.is_on && !matches!(outcome, Survival::FailsOver(_));
-        (stays && shown.compute.forwarding_host(forwards) == Some(server.place.host))
-            .then_some((forwards.outside.address, server.id))
-    }));
-    let found = all().filter_map(|(server, _, forwards)| match forwards.host {
+    let staying_server_by_address = BTreeMap::from_iter(servers_with_forwards().filter_map(
+        |(server, outcome, forwards)| {
+            let stays = server.is_on && !matches!(outcome, Survival::FailsOver(_));
+            (stays && hosting.compute.forwarding_host(forwards) == Some(server.place.host))
+                .then_some((forwards.outside.address, server.id))
+        },
+    ));
+    let gaps = servers_with_forwards().filter_map(|(server, _, forwards)| match forwards.host {
         Some(_) => Some((GapKind::ForwardAtHost, server)),
-        None => (*tied.get(&forwards.outside.address)? != server.id)
+        None => (*staying_server_by_address.get(&forwards.outside.address)? != server.id)
             .then_some((GapKind::AddressStays, server)),
     });
-    found.collect()
+    gaps.collect()
 }
 
 /// The servers of a host whose addresses would exceed a hook's hourly limit, and so be switched
@@ -502,22 +508,22 @@ fn beyond_hook_limits<'a>(
     host: &HostForecast<'a>,
 ) -> Vec<(GapKind, &'a Server)> {
     let mut switched = BTreeMap::<String, BTreeSet<_>>::new();
-    let mut is_beyond = |address| {
+    let mut exceeds_limit = |address| {
         compute
             .network_with(address)
             .and_then(|network| compute.routing_of(network).on_move)
             .is_some_and(|hook| {
                 let limit = compute.hook_limit(&hook);
-                let all = switched.entry(hook).or_default();
-                let has_room = limit.is_none_or(|limit| all.len() < limit as usize);
-                !(all.contains(&address) || (has_room && all.insert(address)))
+                let addresses = switched.entry(hook).or_default();
+                let has_room = limit.is_none_or(|limit| addresses.len() < limit as usize);
+                !(addresses.contains(&address) || (has_room && addresses.insert(address)))
             })
     };
-    let coming = host
+    let failing_over = host
         .outcomes
         .iter()
         .filter(|(_, outcome)| matches!(outcome, Survival::FailsOver(_)));
-    let late = coming.map(|(server, _)| *server).filter(|server| {
+    let late = failing_over.map(|(server, _)| *server).filter(|server| {
         let outside = server
             .forwards()
             .filter(|forwards| forwards.host.is_none())
@@ -527,13 +533,13 @@ fn beyond_hook_limits<'a>(
             .addresses()
             .map(|address| address.address)
             .chain(outside)
-            .any(&mut is_beyond)
+            .any(&mut exceeds_limit)
     });
     late.map(|server| (GapKind::HookLimit, server)).collect()
 }
 
-fn has_backup_schedule(shown: Hosting<'_>, server: &Server) -> bool {
-    shown
+fn has_backup_schedule(hosting: Hosting<'_>, server: &Server) -> bool {
+    hosting
         .compute
         .plans_of(server)
         .any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
@@ -541,17 +547,17 @@ fn has_backup_schedule(shown: Hosting<'_>, server: &Server) -> bool {
 
 /// Whether a server's backups are fresh. One job that is on time is enough, so that a further job
 /// with a shorter cycle makes them no worse.
-pub fn backup_state(shown: Hosting<'_>, server: &Server) -> BackupState {
-    let Some(newest) = shown.backups(server).next_back() else {
+pub fn backup_state(hosting: Hosting<'_>, server: &Server) -> BackupState {
+    let Some(newest) = hosting.backups(server).next_back() else {
         return BackupState::None;
     };
-    let age = shown.now.since(newest.taken_at);
-    let mut schedules = shown
+    let age = hosting.now.since(newest.taken_at);
+    let mut schedules = hosting
         .compute
         .plans_of(server)
         .filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
     let is_fresh = schedules
-        .any(|plan| !shown.compute.copies(plan, server) || age <= plan.goal(server, shown.now));
+        .any(|plan| !hosting.compute.copies(plan, server) || age <= plan.goal(server, hosting.now));
     if is_fresh {
         BackupState::Fresh
     } else {
@@ -559,30 +565,31 @@ pub fn backup_state(shown: Hosting<'_>, server: &Server) -> BackupState {
     }
 }
 
-fn backed_up<'a>(shown: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
-    let state = backup_state(shown, server);
+fn backed_up<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
+    let state = backup_state(hosting, server);
     let is_outside = |point: &&RecoveryPoint| {
-        let repository = shown
+        let repository = hosting
             .compute
             .repository_of(point)
-            .and_then(|name| shown.compute.repository(name));
+            .and_then(|name| hosting.compute.repository(name));
         repository.is_some_and(|repository| repository.is_outside_of(server.place.host))
             || matches!(point.purpose, SnapshotPurpose::SentToSite(_))
     };
     let is_kept_up = |point: &RecoveryPoint| {
-        let mut plans = shown
+        let mut plans = hosting
             .compute
             .plans_of(server)
             .filter(|plan| plan.schedule.is_enabled);
         plans.any(|plan| {
-            plan.purpose() == point.purpose && !shown.is_late(point, plan.goal(server, shown.now))
+            plan.purpose() == point.purpose
+                && !hosting.is_late(point, plan.goal(server, hosting.now))
         })
     };
     BackedUp {
         server,
         state,
-        restore_test_gap: gap_of_restore_tests(shown, server),
-        is_outside: shown
+        restore_test_gap: gap_of_restore_tests(hosting, server),
+        is_outside: hosting
             .compute
             .points_of(server.id)
             .iter()
@@ -592,10 +599,10 @@ fn backed_up<'a>(shown: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
     }
 }
 
-fn gap_of_backups(shown: Hosting<'_>, backed_up: &BackedUp<'_>) -> Option<GapKind> {
+fn gap_of_backups(hosting: Hosting<'_>, backed_up: &BackedUp<'_>) -> Option<GapKind> {
     match backed_up.state {
         BackupState::Fresh => (!backed_up.is_outside).then_some(GapKind::BackupInside),
-        BackupState::None | BackupState::Late if has_backup_schedule(shown, backed_up.server) => {
+        BackupState::None | BackupState::Late if has_backup_schedule(hosting, backed_up.server) => {
             Some(GapKind::NoFreshBackup)
         }
         BackupState::None | BackupState::Late => Some(GapKind::NotBackedUp),

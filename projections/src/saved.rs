@@ -75,15 +75,15 @@ impl Folded {
         ))
     }
 
-    /// Decodes the output of [`Folded::attack_frames`], which must have this hash. Parts in `held`
-    /// are shared.
+    /// Decodes the output of [`Folded::attack_frames`], which must have this hash. Parts in
+    /// `known_parts` are shared.
     pub fn read_attacks<E: From<StateError>>(
         &mut self,
         hash: [u8; 32],
-        held: &[Part],
-        next: impl FnMut() -> Result<Vec<u8>, E>,
+        known_parts: &[Part],
+        next_frame: impl FnMut() -> Result<Vec<u8>, E>,
     ) -> Result<(), E> {
-        self.views.attacks = crate::read::AttackLog::from_frames(held, next)?;
+        self.views.attacks = crate::read::AttackLog::from_frames(known_parts, next_frame)?;
         let detail = "its attack log has another hash".to_owned();
         if self.views.attacks_hash() == hash {
             Ok(())

@@ -24,7 +24,7 @@ impl AddressRange {
 pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRange, T)> {
     let mut ranges = Vec::new();
     // The networks that contain the current one, and the first address that is in no range yet.
-    let mut around: Vec<(IpNet, T)> = Vec::new();
+    let mut enclosing: Vec<(IpNet, T)> = Vec::new();
     let mut next: Option<IpAddr> = None;
     let mut push = |first: Option<IpAddr>, last: Option<IpAddr>, value: T| {
         let range = first
@@ -38,28 +38,28 @@ pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRan
     };
     for entry in networks.iter().map(Some).chain([None]) {
         let is_inside = |outer: &IpNet| entry.is_some_and(|(network, _)| outer.contains(network));
-        while let Some((outer, value)) = around.pop_if(|(outer, _)| !is_inside(outer)) {
+        while let Some((outer, value)) = enclosing.pop_if(|(outer, _)| !is_inside(outer)) {
             push(next, Some(outer.broadcast()), value);
             next = beside(outer.broadcast(), 1);
         }
         let Some((network, value)) = entry else { break };
-        if let Some((_, outer)) = around.last() {
+        if let Some((_, outer)) = enclosing.last() {
             push(next, beside(network.network(), -1), *outer);
         }
         next = Some(network.network());
-        around.push((*network, *value));
+        enclosing.push((*network, *value));
     }
     ranges
 }
 
 /// The address at this offset; `None` beyond the ends of its family.
-fn beside(address: IpAddr, places: i8) -> Option<IpAddr> {
+fn beside(address: IpAddr, offset: i8) -> Option<IpAddr> {
     Some(match address {
         IpAddr::V4(v4) => {
-            Ipv4Addr::from_bits(v4.to_bits().checked_add_signed(places.into())?).into()
+            Ipv4Addr::from_bits(v4.to_bits().checked_add_signed(offset.into())?).into()
         }
         IpAddr::V6(v6) => {
-            Ipv6Addr::from_bits(v6.to_bits().checked_add_signed(places.into())?).into()
+            Ipv6Addr::from_bits(v6.to_bits().checked_add_signed(offset.into())?).into()
         }
     })
 }

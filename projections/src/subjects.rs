@@ -72,34 +72,36 @@ impl WantedSubject {
 
 /// The subjects of an event, the main one first. A subject may appear several times.
 pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
-    let mut all = Subjects(Vec::new());
+    let mut collector = Subjects(Vec::new());
     match event {
-        Event::Attack(event) => all.of_attack(event),
-        Event::Denylist(event) => all.of_denylist(event),
-        Event::Settings(SettingsEvent::KnownSourceRemoved(event)) => all.address(event.source),
+        Event::Attack(event) => collector.of_attack(event),
+        Event::Denylist(event) => collector.of_denylist(event),
+        Event::Settings(SettingsEvent::KnownSourceRemoved(event)) => {
+            collector.address(event.source)
+        }
         Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => {
-            &mut all
+            &mut collector
         }
         Event::Settings(SettingsEvent::Changed(_) | SettingsEvent::GeoDatabaseChosen(_)) => {
-            &mut all
+            &mut collector
         }
-        Event::Settings(SettingsEvent::UrlSealed(_)) => &mut all,
-        Event::Host(event) => all.host(event.host()),
-        Event::Membership(MembershipEvent::ClusterForced(event)) => all.host(event.host),
-        Event::Membership(MembershipEvent::TailLossAccepted(event)) => all.host(event.host),
-        Event::Chapter(ChapterEvent::Witnessed(event)) => all.host(event.host),
-        Event::Chapter(ChapterEvent::StateSaved(event)) => all.host(event.host),
-        Event::Access(AccessEvent::SignedIn(event)) => all.address(event.address),
+        Event::Settings(SettingsEvent::UrlSealed(_)) => &mut collector,
+        Event::Host(event) => collector.host(event.host()),
+        Event::Membership(MembershipEvent::ClusterForced(event)) => collector.host(event.host),
+        Event::Membership(MembershipEvent::TailLossAccepted(event)) => collector.host(event.host),
+        Event::Chapter(ChapterEvent::Witnessed(event)) => collector.host(event.host),
+        Event::Chapter(ChapterEvent::StateSaved(event)) => collector.host(event.host),
+        Event::Access(AccessEvent::SignedIn(event)) => collector.address(event.address),
         Event::Access(AccessEvent::SignInsFailed(event)) => {
-            all.addresses(event.addresses.iter().copied())
+            collector.addresses(event.addresses.iter().copied())
         }
-        Event::Account(event) => all.of_account(event),
-        Event::Mail(event) => all.of_mail(event),
-        Event::Compute(event) => all.of_compute(event),
-        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) => &mut all,
-        Event::Feed(_) | Event::License(_) | Event::Erased(_) => &mut all,
+        Event::Account(event) => collector.of_account(event),
+        Event::Mail(event) => collector.of_mail(event),
+        Event::Compute(event) => collector.of_compute(event),
+        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) => &mut collector,
+        Event::Feed(_) | Event::License(_) | Event::Erased(_) => &mut collector,
     };
-    all.0
+    collector.0
 }
 
 /// The customers among the subjects of an event.
@@ -126,8 +128,8 @@ impl<'a> Subjects<'a> {
         self.and([EventSubject::Address(address.into())])
     }
 
-    fn addresses(&mut self, all: impl Iterator<Item = IpAddr>) -> &mut Self {
-        self.and(all.map(|address| EventSubject::Address(address.into())))
+    fn addresses(&mut self, addresses: impl Iterator<Item = IpAddr>) -> &mut Self {
+        self.and(addresses.map(|address| EventSubject::Address(address.into())))
     }
 
     fn host(&mut self, host: HostId) -> &mut Self {

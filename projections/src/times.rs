@@ -65,10 +65,10 @@ pub fn read(text: &str) -> Result<Span, NotATime> {
         .find_map(|form| NaiveDate::parse_and_remainder(text, form).ok());
     let (date, rest) = dated.ok_or(NotATime::Form)?;
     let rest = rest.trim_start_matches(['T', 't', ' ']);
-    let digits = rest
+    let clock_length = rest
         .find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.')
         .unwrap_or(rest.len());
-    let (clock, zone) = rest.split_at(digits);
+    let (clock, zone) = rest.split_at(clock_length);
     let (time, length) = time_of_day(clock).ok_or(NotATime::Form)?;
     let local = date.and_time(time);
     let utc = local.checked_sub_signed(TimeDelta::seconds(offset(zone.trim(), local)?.into()));
@@ -132,9 +132,9 @@ fn offset(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
 
 /// Parses an offset of the form `02`, `0200` or `02:00`.
 fn seconds_of(digits: &[u8]) -> Result<i32, NotATime> {
-    let pair = |tens: u8, ones: u8, most: i32| {
+    let pair = |tens: u8, ones: u8, max: i32| {
         let number = (i32::from(tens) - 48) * 10 + i32::from(ones) - 48;
-        (tens.is_ascii_digit() && ones.is_ascii_digit() && number <= most)
+        (tens.is_ascii_digit() && ones.is_ascii_digit() && number <= max)
             .then_some(number)
             .ok_or(NotATime::Form)
     };

@@ -96,9 +96,9 @@ mod tests {
     #[test]
     fn an_answer_that_quotes_a_key_loses_it() {
         let url = "https://lists.example.net/api/0123-4567-89ab/banned?key=T0KENT0KEN";
-        let said = "lists.example.net: 0123-4567-89ab and T0KENT0KEN are banned";
+        let response = "lists.example.net: 0123-4567-89ab and T0KENT0KEN are banned";
         assert_eq!(
-            without_keys_of(url, said),
+            without_keys_of(url, response),
             "lists.example.net: *** and *** are banned"
         );
     }

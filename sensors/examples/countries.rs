@@ -14,21 +14,21 @@ use sensors::Countries;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let path = std::env::args().nth(1).ok_or("name a database (.mmdb)")?;
-    let begun = Instant::now();
+    let started_at = Instant::now();
     let countries = Countries::read(&std::fs::read(path)?)?;
     println!(
         "read: {:?}, built at {}",
-        begun.elapsed(),
+        started_at.elapsed(),
         countries.built_at()
     );
     for code in ["US", "DE", "PL"] {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         let found = countries.networks(|country| Some(country) == Country::read(code));
         println!(
             "{code}: {} + {} ranges, {:?}",
             found.v4.len(),
             found.v6.len(),
-            begun.elapsed()
+            started_at.elapsed()
         );
     }
     Ok(())

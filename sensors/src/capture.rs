@@ -121,8 +121,9 @@ impl LiveCapture {
             source,
         };
         let is_ethernet = self.link == LinkType::Ethernet;
-        let mut programs =
-            Vec::from(MAX_RANGES.map(|most| filter(self.link, &merge_port_ranges(ports, most))));
+        let mut programs = Vec::from(
+            MAX_RANGES.map(|max_ranges| filter(self.link, &merge_port_ranges(ports, max_ranges))),
+        );
         programs.dedup();
         self.is_filtered = false;
         let mut source = std::io::ErrorKind::OutOfMemory.into();
@@ -248,7 +249,7 @@ fn activate(
     bytes: i32,
     sizes_mib: &[i32],
 ) -> Result<(Capture<Active>, i32), OpenCapture> {
-    let mut refused = pcap::Error::InvalidString;
+    let mut last_error = pcap::Error::InvalidString;
     for &mib in sizes_mib {
         let opened = Capture::from_device(device).and_then(|capture| {
             capture
@@ -262,12 +263,12 @@ fn activate(
         });
         match opened {
             Ok(capture) => return Ok((capture, mib)),
-            Err(error) => refused = error,
+            Err(error) => last_error = error,
         }
     }
     Err(OpenCapture::Open {
         device: device.to_owned(),
-        source: refused,
+        source: last_error,
     })
 }
 
@@ -277,8 +278,8 @@ fn is_promiscuous(device: &str) -> bool {
     device != "any"
 }
 
-/// Merges the ports into at most `most` ranges, which include as few other ports as possible.
-fn merge_port_ranges(ports: &[PortRange], most: usize) -> Vec<PortRange> {
+/// Merges the ports into at most `max_ranges` ranges, which include as few other ports as possible.
+fn merge_port_ranges(ports: &[PortRange], max_ranges: usize) -> Vec<PortRange> {
     let mut ranges = ports.to_vec();
     ranges.sort_by_key(|range| range.first);
     loop {
@@ -289,7 +290,7 @@ fn merge_port_ranges(ports: &[PortRange], most: usize) -> Vec<PortRange> {
         let nearest = gaps
             .zip(0_usize..)
             .min()
-            .filter(|(gap, _)| *gap == 0 || most < ranges.len());
+            .filter(|(gap, _)| *gap == 0 || max_ranges < ranges.len());
         let Some((_, index)) = nearest else {
             return ranges;
         };
@@ -437,7 +438,7 @@ mod tests {
             bytes.extend_from_slice(&[0, operation, 0, 1, 0, 0, 0, 0][..usize::from(payload)]);
             bytes
         };
-        let with = compile(
+        let with_tftp = compile(
             Linktype::ETHERNET,
             &filter(
                 LinkType::Ethernet,
@@ -447,16 +448,16 @@ mod tests {
                 }],
             ),
         );
-        let without = compile(Linktype::ETHERNET, &filter(LinkType::Ethernet, &PORTS));
+        let without_tftp = compile(Linktype::ETHERNET, &filter(LinkType::Ethernet, &PORTS));
         for (operation, payload, is_wanted) in
             [(4, 4, true), (5, 8, true), (3, 8, false), (4, 8, false)]
         {
             assert_eq!(
-                with.filter(&udp(operation, payload)),
+                with_tftp.filter(&udp(operation, payload)),
                 is_wanted,
                 "{operation} {payload}"
             );
-            assert!(!without.filter(&udp(operation, payload)));
+            assert!(!without_tftp.filter(&udp(operation, payload)));
         }
     }
 
@@ -464,16 +465,16 @@ mod tests {
     fn the_nearest_ports_are_joined_first() {
         let ports = [(5060, 5070), (80, 80), (5061, 5061), (5080, 5080), (53, 53)];
         let ports = ports.map(|(first, last)| PortRange { first, last });
-        let shown = |most| {
+        let merged_text = |max_ranges| {
             Vec::from_iter(
-                merge_port_ranges(&ports, most)
+                merge_port_ranges(&ports, max_ranges)
                     .iter()
                     .map(PortRange::to_string),
             )
             .join(",")
         };
         assert_eq!(
-            [16, 3, 2, 1].map(shown),
+            [16, 3, 2, 1].map(merged_text),
             [
                 "53,80,5060-5070,5080",
                 "53,80,5060-5080",

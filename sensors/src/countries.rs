@@ -108,9 +108,9 @@ impl Countries {
             has_v6: metadata.ip_version == 6,
         };
         // Countries are cached by record: a few hundred serve hundreds of thousands of networks.
-        let mut known = BTreeMap::new();
+        let mut country_by_record = BTreeMap::new();
         let mut country = |record, address| {
-            *known
+            *country_by_record
                 .entry(record)
                 .or_insert_with(|| look_up(reader, address))
         };
@@ -123,11 +123,11 @@ impl Countries {
             |Part {
                  record,
                  first,
-                 open,
+                 open: host_bits,
              }| {
                 let is_alias = record < nodes;
-                if is_alias && open >= u32::BITS && aliases.len() < MAX_ALIASES {
-                    aliases.push((first, open));
+                if is_alias && host_bits >= u32::BITS && aliases.len() < MAX_ALIASES {
+                    aliases.push((first, host_bits));
                 }
                 v6.push(
                     first,
@@ -154,10 +154,11 @@ impl Countries {
             IpAddr::V4(address) => return self.v4.country_of(address.to_bits().into()),
             IpAddr::V6(address) => address.to_bits(),
         };
-        let inner =
-            |(first, open): &(u128, u32)| u32::try_from((bits ^ first) >> (open - u32::BITS)).ok();
-        match self.aliases.iter().find_map(inner) {
-            Some(inner) => self.v4.country_of(inner.into()),
+        let embedded_v4 = |(first, host_bits): &(u128, u32)| {
+            u32::try_from((bits ^ first) >> (host_bits - u32::BITS)).ok()
+        };
+        match self.aliases.iter().find_map(embedded_v4) {
+            Some(embedded_v4) => self.v4.country_of(embedded_v4.into()),
             None => self.v6.country_of(bits),
         }
     }

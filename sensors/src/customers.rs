@@ -62,7 +62,7 @@ impl CustomerPasses {
 }
 
 fn value_of<T: Copy>(ranges: &[(Range, T)], address: IpAddr) -> Option<T> {
-    let behind = ranges.partition_point(|((first, _), _)| *first <= address);
-    let ((_, last), value) = ranges.get(behind.checked_sub(1)?)?;
+    let next_index = ranges.partition_point(|((first, _), _)| *first <= address);
+    let ((_, last), value) = ranges.get(next_index.checked_sub(1)?)?;
     (address <= *last).then_some(*value)
 }

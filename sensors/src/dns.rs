@@ -107,9 +107,9 @@ pub enum ParseError {
 
 /// Reads a UDP payload: at most the header, one question of 259 bytes and four short records.
 pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
-    let short = ParseError::Short(payload.len());
-    let (header, rest) = payload.split_first_chunk::<HEADER>().ok_or(short)?;
-    let [i0, i1, flags, more, q0, q1, a0, a1, n0, n1, d0, d1] = *header;
+    let too_short = ParseError::Short(payload.len());
+    let (header, rest) = payload.split_first_chunk::<HEADER>().ok_or(too_short)?;
+    let [i0, i1, flags, more_flags, q0, q1, a0, a1, n0, n1, d0, d1] = *header;
     let count = |high, low| u16::from_be_bytes([high, low]);
     let (question, rest) = if count(q0, q1) == 0 {
         (None, rest)
@@ -132,7 +132,7 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
         }
     } else {
         Direction::Response {
-            code: more & 0x0f,
+            code: more_flags & 0x0f,
             is_truncated: flags & 2 != 0,
             answers,
         }
@@ -146,10 +146,10 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
 }
 
 fn read_question(bytes: &[u8], total: usize) -> Result<(Question<'_>, &[u8]), ParseError> {
-    let short = ParseError::Short(total);
+    let too_short = ParseError::Short(total);
     let mut length = 0;
     loop {
-        let label = usize::from(*bytes.get(length).ok_or(short)?);
+        let label = usize::from(*bytes.get(length).ok_or(too_short)?);
         // Two high bits mark a pointer or an obsolete label type (RFC 6891, 5).
         if label > 63 || length + 1 + label > MAX_NAME {
             return Err(ParseError::Name(HEADER + length));
@@ -159,9 +159,9 @@ fn read_question(bytes: &[u8], total: usize) -> Result<(Question<'_>, &[u8]), Pa
             break;
         }
     }
-    let (name, rest) = bytes.split_at_checked(length).ok_or(short)?;
-    let (kind, rest) = take_u16(rest).ok_or(short)?;
-    let (class, rest) = take_u16(rest).ok_or(short)?;
+    let (name, rest) = bytes.split_at_checked(length).ok_or(too_short)?;
+    let (kind, rest) = take_u16(rest).ok_or(too_short)?;
+    let (class, rest) = take_u16(rest).ok_or(too_short)?;
     Ok((
         Question {
             name: Name(name),

@@ -41,28 +41,28 @@ impl Duplicates {
     pub fn is_new(&mut self, sensor: usize, finding: &Finding, now: Timestamp) -> bool {
         let hash = match finding {
             Finding::Attack(verdict) => {
-                let seen = &verdict.observed;
+                let observed = &verdict.observed;
                 // A drop at one system needs the address that the packets have at each device.
                 let is_at_system =
-                    matches!(seen.scope, Scope::PortAtSystem(_) | Scope::AroundPhones);
-                let system = is_at_system.then_some(seen.victim);
+                    matches!(observed.scope, Scope::PortAtSystem(_) | Scope::AroundPhones);
+                let system = is_at_system.then_some(observed.victim);
                 self.key.hash_one((
-                    seen.source,
+                    observed.source,
                     system,
-                    seen.rule,
-                    seen.scope,
-                    seen.evidence,
-                    seen.sanction,
+                    observed.rule,
+                    observed.scope,
+                    observed.evidence,
+                    observed.sanction,
                 ))
             }
             Finding::Note(note) => {
-                let seen = &note.observed;
+                let observed = &note.observed;
                 self.key.hash_one((
-                    seen.source,
-                    seen.victim,
-                    seen.kind,
-                    seen.rule,
-                    seen.account.as_bytes(),
+                    observed.source,
+                    observed.victim,
+                    observed.kind,
+                    observed.rule,
+                    observed.account.as_bytes(),
                 ))
             }
         };

@@ -371,8 +371,8 @@ impl Engine {
     }
 
     /// Forgets the blocked sources that are not in the kernel's sets.
-    pub fn retain_blocked(&mut self, is_held: impl Fn(IpAddr) -> bool) {
-        self.blocked.retain(is_held);
+    pub fn retain_blocked(&mut self, is_in_kernel: impl Fn(IpAddr) -> bool) {
+        self.blocked.retain(is_in_kernel);
     }
 
     /// Analyses all packets again. Call it when it is unknown what the kernel drops.
@@ -631,7 +631,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let is_short = datagram.payload.len() < SHORTEST;
-        let count = match sip::shape(datagram.payload) {
+        let counter = match sip::shape(datagram.payload) {
             Shape::Keepalive => return self.statistics.keepalives += 1,
             Shape::Stun => return self.statistics.not_sip += 1,
             Shape::Other if is_short => return self.statistics.not_sip += 1,
@@ -666,7 +666,7 @@ impl Engine {
                 },
             },
         };
-        *count += 1;
+        *counter += 1;
         self.malformed(datagram, origin, seen, findings);
     }
 

@@ -142,18 +142,18 @@ impl Fragments {
             tunnel,
             ..
         } = *fragment;
-        let name = (source, destination, protocol, identification, tunnel);
-        self.count(name);
-        if self.under_way.get(&name).is_none() {
-            self.begin(name, now);
+        let packet_key = (source, destination, protocol, identification, tunnel);
+        self.count(packet_key);
+        if self.under_way.get(&packet_key).is_none() {
+            self.begin(packet_key, now);
         }
-        let partial = self.under_way.get_mut(&name)?;
+        let partial = self.under_way.get_mut(&packet_key)?;
         let before = partial.bytes.len();
         let added = partial.add(fragment);
         self.bytes = (self.bytes + partial.bytes.len()).saturating_sub(before);
         match added {
             Added::Complete => {
-                let bytes = self.remove(&name)?.bytes;
+                let bytes = self.remove(&packet_key)?.bytes;
                 return Some(Whole {
                     source,
                     destination,
@@ -162,9 +162,9 @@ impl Fragments {
                     tunnel,
                 });
             }
-            Added::Contradictory => self.lose(&name),
+            Added::Contradictory => self.lose(&packet_key),
             Added::Incomplete if self.bytes + bytes.len() > MAX_BYTES => {
-                self.drop_oldest(|_, held| held > MAX_BYTES);
+                self.drop_oldest(|_, buffered_bytes| buffered_bytes > MAX_BYTES);
             }
             Added::Incomplete => {}
         }
@@ -172,11 +172,14 @@ impl Fragments {
     }
 
     /// Counts a fragment for its sender, and drops the packet that has waited too long for one.
-    fn count(&mut self, name: Name) {
-        let sender = self.senders.entry((name.0, name.1)).or_default();
+    fn count(&mut self, packet_key: Name) {
+        let sender = self
+            .senders
+            .entry((packet_key.0, packet_key.1))
+            .or_default();
         sender.fragments = sender.fragments.wrapping_add(1);
-        sender.packets.retain(|(known, _)| *known != name);
-        sender.packets.push((name, sender.fragments));
+        sender.packets.retain(|(known, _)| *known != packet_key);
+        sender.packets.push((packet_key, sender.fragments));
         if let Some((earliest, number)) = sender.packets.first().copied()
             && sender.fragments.wrapping_sub(number) >= MAX_DISTANCE
         {
@@ -184,14 +187,14 @@ impl Fragments {
         }
     }
 
-    fn begin(&mut self, name: Name, now: Timestamp) {
+    fn begin(&mut self, packet_key: Name, now: Timestamp) {
         if self.under_way.len() >= MAX_UNDER_WAY
-            && let Some(oldest) = self.under_way.oldest().map(|(name, _)| *name)
+            && let Some(oldest) = self.under_way.oldest().map(|(packet_key, _)| *packet_key)
         {
             self.lose(&oldest);
         }
         self.under_way.insert(
-            name,
+            packet_key,
             Partial {
                 began: now,
                 ..Partial::default()
@@ -199,28 +202,28 @@ impl Fragments {
         );
     }
 
-    fn lose(&mut self, name: &Name) {
-        self.lost += u64::from(self.remove(name).is_some());
+    fn lose(&mut self, packet_key: &Name) {
+        self.lost += u64::from(self.remove(packet_key).is_some());
     }
 
     /// Drops the oldest packets while `is_due` returns true for the oldest one and the total
     /// buffered bytes.
     fn drop_oldest(&mut self, is_due: impl Fn(&Partial, usize) -> bool) {
-        while let Some((name, partial)) = self.under_way.oldest()
+        while let Some((packet_key, partial)) = self.under_way.oldest()
             && is_due(partial, self.bytes)
         {
-            let name = *name;
-            self.lose(&name);
+            let packet_key = *packet_key;
+            self.lose(&packet_key);
         }
     }
 
-    fn remove(&mut self, name: &Name) -> Option<Partial> {
-        let partial = self.under_way.remove(name)?;
+    fn remove(&mut self, packet_key: &Name) -> Option<Partial> {
+        let partial = self.under_way.remove(packet_key)?;
         self.bytes = self.bytes.saturating_sub(partial.bytes.len());
-        if let Some(sender) = self.senders.get_mut(&(name.0, name.1)) {
-            sender.packets.retain(|(known, _)| known != name);
+        if let Some(sender) = self.senders.get_mut(&(packet_key.0, packet_key.1)) {
+            sender.packets.retain(|(known, _)| known != packet_key);
             if sender.packets.is_empty() {
-                self.senders.remove(&(name.0, name.1));
+                self.senders.remove(&(packet_key.0, packet_key.1));
             }
         }
         Some(partial)
@@ -229,18 +232,18 @@ impl Fragments {
 
 impl Partial {
     fn add(&mut self, fragment: &Fragment<'_>) -> Added {
-        let spare = if fragment.is_last {
+        let excess_bytes = if fragment.is_last {
             0
         } else {
             fragment.bytes.len() % UNIT
         };
         // IPv4 cuts such a fragment to whole units, and IPv6 refuses it.
-        if spare != 0 && fragment.source.is_ipv6() {
+        if excess_bytes != 0 && fragment.source.is_ipv6() {
             return Added::Incomplete;
         }
         let bytes = fragment
             .bytes
-            .get(..fragment.bytes.len() - spare)
+            .get(..fragment.bytes.len() - excess_bytes)
             .unwrap_or_default();
         let begin = fragment.offset;
         let end = fragment.offset.saturating_add(bytes.len());
@@ -251,7 +254,9 @@ impl Partial {
         }
         self.length = self.length.max(end);
         self.has_last = self.has_last || fragment.is_last;
-        let index = self.parts.partition_point(|(_, known)| *known <= begin);
+        let index = self
+            .parts
+            .partition_point(|(_, part_end)| *part_end <= begin);
         match self.parts.get(index) {
             Some((from, to)) if *from <= begin && end <= *to => return Added::Incomplete,
             Some((from, _)) if *from < end => return Added::Contradictory,

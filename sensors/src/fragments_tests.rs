@@ -57,9 +57,9 @@ fn pieces_make_the_packet_in_any_order_and_however_often_they_come() {
     let pieces = cut(&bytes, 1_480);
     for order in [[0, 1, 2, 3], [3, 2, 1, 0], [2, 0, 3, 1]] {
         let mut fragments = fragments();
-        let twice = order.iter().flat_map(|place| [place, place]);
+        let twice = order.iter().flat_map(|index| [index, index]);
         let wholes: Vec<Whole> = twice
-            .filter_map(|place| fragments.add(&pieces[*place], NOW))
+            .filter_map(|index| fragments.add(&pieces[*index], NOW))
             .collect();
         assert_eq!(wholes.len(), 1, "{order:?}");
         assert_eq!((&wholes[0].bytes, wholes[0].protocol), (&bytes, 17));
@@ -247,8 +247,8 @@ fn bytes_are_bounded() {
             NOW,
         );
         assert!(fragments.bytes <= MAX_BYTES + large.len());
-        let held = fragments.under_way.len() * large.len();
-        assert_eq!(fragments.bytes, held);
+        let expected_bytes = fragments.under_way.len() * large.len();
+        assert_eq!(fragments.bytes, expected_bytes);
     }
 }
 
@@ -261,19 +261,19 @@ proptest! {
     ) {
         let mut fragments = fragments();
         let mut now = NOW;
-        for (identification, place, length, is_last, wait) in pieces {
+        for (identification, offset_units, length, is_last, wait) in pieces {
             now = now.after(Duration::from_secs(wait / 30));
-            let bytes = vec![u8::try_from(place).unwrap_or(0); length];
-            if let Some(whole) = fragments.add(&piece(identification, place * UNIT, is_last, &bytes), now) {
+            let bytes = vec![u8::try_from(offset_units).unwrap_or(0); length];
+            if let Some(whole) = fragments.add(&piece(identification, offset_units * UNIT, is_last, &bytes), now) {
                 prop_assert!(whole.bytes.len() <= 9 * UNIT + 26);
             }
-            let mut held = 0;
+            let mut buffered_bytes = 0;
             for _ in 0..fragments.under_way.len() {
                 let Some((name, partial)) = fragments.under_way.pop_oldest() else { break };
-                held += partial.bytes.len();
+                buffered_bytes += partial.bytes.len();
                 fragments.under_way.insert(name, partial);
             }
-            prop_assert_eq!(fragments.bytes, held);
+            prop_assert_eq!(fragments.bytes, buffered_bytes);
             prop_assert_eq!(waiting(&fragments), fragments.under_way.len());
         }
     }

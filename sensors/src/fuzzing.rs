@@ -95,15 +95,15 @@ pub fn packet(bytes: &[u8]) {
         original_length,
         number: 1,
     };
-    let (open, _) = packet::decode(&frame);
+    let (decoded, _) = packet::decode(&frame);
     if let Some(usual) = packet::usual(&frame) {
         check(
-            open == Packet::Udp(usual),
+            decoded == Packet::Udp(usual),
             "the short way decodes like the general one",
         );
     }
     let mut fragments = Fragments::new(KEY);
-    put_together(&mut fragments, open);
+    put_together(&mut fragments, decoded);
 }
 
 /// A classic pcap file, read at once and in two parts. Its last byte says where it is cut.
@@ -221,7 +221,7 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
     }]);
     let client = IpAddr::from([192, 0, 2, 1]);
     let server = IpAddr::from([198, 51, 100, 10]);
-    let forth = Segment {
+    let to_server = Segment {
         source: client,
         source_port: 40_000,
         destination: server,
@@ -232,27 +232,27 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
         payload: &[],
         is_tunnelled: false,
     };
-    let source_port = forth.destination_port;
-    let destination_port = forth.source_port;
-    let back = Segment {
+    let source_port = to_server.destination_port;
+    let destination_port = to_server.source_port;
+    let to_client = Segment {
         source: server,
         source_port,
         destination: client,
         destination_port,
-        ..forth
+        ..to_server
     };
-    streams.add(&forth);
+    streams.add(&to_server);
     streams.add(&Segment {
         sequence: 5_000,
         acknowledged: 101,
         flags: 0x12,
-        ..back
+        ..to_client
     });
     streams.add(&Segment {
         sequence: 101,
         acknowledged: 5_001,
         flags: 0x10,
-        ..forth
+        ..to_server
     });
     let mut items = Vec::new();
     let mut end = 101_u32;
@@ -273,14 +273,14 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
             acknowledged: 5_001,
             flags: 0x10,
             payload,
-            ..forth
+            ..to_server
         });
     }
     feed(Segment {
         sequence: end,
         acknowledged: 5_001,
         flags: 0x11,
-        ..forth
+        ..to_server
     });
     items
 }
@@ -292,11 +292,11 @@ fn put_together(fragments: &mut Fragments, packet: Packet<'_>) {
         Packet::Udp(_) | Packet::Tcp(_) | Packet::Unreachable(_) => None,
         Packet::OtherIp | Packet::NotIp | Packet::Unreadable => None,
     };
-    let mut passed = 0;
-    while let Some(held) = whole {
-        passed += 1;
-        check(passed < 10, "tunnels in tunnels end");
-        whole = match packet::decode_whole(&held).0 {
+    let mut depth = 0;
+    while let Some(reassembled) = whole {
+        depth += 1;
+        check(depth < 10, "tunnels in tunnels end");
+        whole = match packet::decode_whole(&reassembled).0 {
             Packet::Fragment(fragment) => fragments.add(&fragment, NOW),
             Packet::Udp(_) | Packet::Tcp(_) | Packet::Unreachable(_) => None,
             Packet::OtherIp | Packet::NotIp | Packet::Unreadable => None,

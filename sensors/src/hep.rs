@@ -155,34 +155,34 @@ struct Chunks<'a> {
 /// Reads a datagram, each byte once. Chunks of other vendors and unknown types are skipped. Of
 /// repeated chunks, the last counts.
 pub fn parse(datagram: &[u8]) -> Result<Report<'_>, ParseError> {
-    let short = ParseError::Short(datagram.len());
+    let too_short = ParseError::Short(datagram.len());
     if !MAGIC.starts_with(datagram.get(..MAGIC.len()).unwrap_or(datagram)) {
         return Err(ParseError::Version);
     }
     let length = datagram
         .get(4..HEADER)
         .and_then(|bytes| bytes.try_into().ok())
-        .ok_or(short)?;
+        .ok_or(too_short)?;
     let length = usize::from(u16::from_be_bytes(length));
-    let mut rest = datagram.get(HEADER..length).ok_or(short)?;
+    let mut rest = datagram.get(HEADER..length).ok_or(too_short)?;
     let mut chunks = Chunks::default();
     while let Some(([v0, v1, k0, k1, l0, l1], after)) = rest.split_first_chunk::<CHUNK_HEADER>() {
         let kind = u16::from_be_bytes([*k0, *k1]);
-        let wrong = ParseError::Chunk {
+        let bad_chunk = ParseError::Chunk {
             kind,
             at: length - rest.len(),
         };
         let value = usize::from(u16::from_be_bytes([*l0, *l1]))
             .checked_sub(CHUNK_HEADER)
-            .ok_or(wrong)?;
-        let (value, after) = after.split_at_checked(value).ok_or(wrong)?;
+            .ok_or(bad_chunk)?;
+        let (value, after) = after.split_at_checked(value).ok_or(bad_chunk)?;
         if (*v0, *v1) == (0, 0) {
-            chunks.read(kind, value).ok_or(wrong)?;
+            chunks.read(kind, value).ok_or(bad_chunk)?;
         }
         rest = after;
     }
     if !rest.is_empty() {
-        return Err(short);
+        return Err(too_short);
     }
     chunks.report()
 }

@@ -115,9 +115,9 @@ fn errors_say_what_is_wrong() {
             .collect();
         datagram(&chunks)
     };
-    let with = |place: usize, other: Vec<u8>| {
+    let with_chunk = |index: usize, other: Vec<u8>| {
         let mut chunks = like_asterisk();
-        chunks[place] = other;
+        chunks[index] = other;
         datagram(&chunks)
     };
     let good = datagram(&like_asterisk());
@@ -133,22 +133,25 @@ fn errors_say_what_is_wrong() {
             good[..good.len() - 1].to_vec(),
             ParseError::Short(good.len() - 1),
         ),
-        (with(0, vec![0; 5]), ParseError::Chunk { kind: 0, at: 6 }),
         (
-            with(1, vec![0, 0, 0, 2, 0, 5, 6]),
+            with_chunk(0, vec![0; 5]),
+            ParseError::Chunk { kind: 0, at: 6 },
+        ),
+        (
+            with_chunk(1, vec![0, 0, 0, 2, 0, 5, 6]),
             ParseError::Chunk { kind: 2, at: 13 },
         ),
         (
-            with(12, vec![0, 0, 0, 15, 0xff, 0xff]),
+            with_chunk(12, vec![0, 0, 0, 15, 0xff, 0xff]),
             ParseError::Chunk { kind: 15, at: 113 },
         ),
-        (with(12, vec![0, 0, 0, 15]), ParseError::Short(117)),
+        (with_chunk(12, vec![0, 0, 0, 15]), ParseError::Short(117)),
         (
-            with(1, chunk(0, 2, &[6, 6])),
+            with_chunk(1, chunk(0, 2, &[6, 6])),
             ParseError::Chunk { kind: 2, at: 13 },
         ),
         (
-            with(8, chunk(0, 3, &[1, 2, 3])),
+            with_chunk(8, chunk(0, 3, &[1, 2, 3])),
             ParseError::Chunk { kind: 3, at: 73 },
         ),
         (without(2), ParseError::Missing(2)),
@@ -158,9 +161,9 @@ fn errors_say_what_is_wrong() {
         (without(8), ParseError::Missing(8)),
         (without(11), ParseError::Missing(11)),
         (without(15), ParseError::Missing(15)),
-        (with(6, chunk(0, 11, &[5])), ParseError::NotSip(5)),
-        (with(12, chunk(0, 16, b"zip")), ParseError::Compressed),
-        (with(9, nowhere), ParseError::Address),
+        (with_chunk(6, chunk(0, 11, &[5])), ParseError::NotSip(5)),
+        (with_chunk(12, chunk(0, 16, b"zip")), ParseError::Compressed),
+        (with_chunk(9, nowhere), ParseError::Address),
     ] {
         assert_eq!(parse(&bytes), Err(error), "{}", bytes.escape_ascii());
     }
@@ -214,14 +217,14 @@ proptest! {
 
     #[test]
     fn no_datagram_stops_the_reader(
-        place in any::<proptest::sample::Index>(),
+        position in any::<proptest::sample::Index>(),
         byte in any::<u8>(),
         cut in any::<proptest::sample::Index>(),
         junk in proptest::collection::vec(any::<u8>(), 0..200),
     ) {
         let mut bytes = datagram(&like_asterisk());
         let length = bytes.len();
-        bytes[place.index(length)] = byte;
+        bytes[position.index(length)] = byte;
         let _ = parse(&bytes);
         let _ = parse(&bytes[..cut.index(length)]);
         let _ = parse(&[b"HEP3\0\xff", &junk[..]].concat());

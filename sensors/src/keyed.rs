@@ -375,8 +375,8 @@ mod tests {
                 let key = Key::new(
                     (u128::from(scattered(sample)) << 64 | u128::from(sample)).to_le_bytes(),
                 );
-                let of = |word| key.hash(Purpose::Source).long(word).finish();
-                let difference = of(sample) ^ of(sample ^ 1 << flipped);
+                let hash_of = |word| key.hash(Purpose::Source).long(word).finish();
+                let difference = hash_of(sample) ^ hash_of(sample ^ 1 << flipped);
                 for (bit, count) in changed.iter_mut().enumerate() {
                     *count += difference >> bit & 1;
                 }
@@ -435,13 +435,13 @@ mod tests {
         #[test]
         fn parts_do_not_run_into_each_other(left: Vec<u8>, right: Vec<u8>) {
             let key = Key::new([1; 16]);
-            let of = |parts: [&[u8]; 2]| {
+            let hash_of = |parts: [&[u8]; 2]| {
                 let [first, second] = parts;
                 key.hash(Purpose::Name).bytes(first).bytes(second).finish()
             };
             let joined = [&left[..], &right].concat();
             if !right.is_empty() {
-                prop_assert_ne!(of([&left, &right]), of([&joined, &[]]));
+                prop_assert_ne!(hash_of([&left, &right]), hash_of([&joined, &[]]));
             }
         }
 
@@ -455,8 +455,8 @@ mod tests {
         #[test]
         fn case_makes_no_difference_where_it_should_not(text in "[a-zA-Z0-9.]{0,40}") {
             let key = Key::new([1; 16]);
-            let of = |text: &str| key.hash(Purpose::Name).lower_case(text.as_bytes()).finish();
-            prop_assert_eq!(of(&text), of(&text.to_ascii_uppercase()));
+            let hash_of = |text: &str| key.hash(Purpose::Name).lower_case(text.as_bytes()).finish();
+            prop_assert_eq!(hash_of(&text), hash_of(&text.to_ascii_uppercase()));
         }
     }
 }

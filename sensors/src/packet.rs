@@ -187,9 +187,9 @@ fn open<'a>(
         addresses,
         bytes,
     }) = carried
-        && let Some(within) = Tunnel::within(tunnel, addresses)
+        && let Some(inner_tunnel) = Tunnel::within(tunnel, addresses)
     {
-        tunnel = Some(within);
+        tunnel = Some(inner_tunnel);
         carried = tunnel::read(protocol, bytes);
     }
     let packet = match finish(carried) {
@@ -437,58 +437,59 @@ fn read_transport(protocol: u8, addresses: AddressPair, bytes: &[u8]) -> Option<
 fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'static>> {
     let kind = *bytes.first()?;
     let quote = bytes.get(8..)?;
-    let (source, victim, carried, ports): (IpAddr, IpAddr, u8, &[u8]) = match (protocol, kind) {
-        (1, 3) => {
-            let header: &[u8; 20] = quote.first_chunk()?;
-            let [
-                first,
-                _,
-                _,
-                _,
-                _,
-                _,
-                _,
-                _,
-                _,
-                carried,
-                _,
-                _,
-                s0,
-                s1,
-                s2,
-                s3,
-                d0,
-                d1,
-                d2,
-                d3,
-            ] = *header;
-            let ports = quote.get(usize::from(first & 0x0f) * 4..)?;
-            (
-                Ipv4Addr::new(s0, s1, s2, s3).into(),
-                Ipv4Addr::new(d0, d1, d2, d3).into(),
-                carried,
-                ports,
-            )
-        }
-        (58, 1) => {
-            let source = Ipv6Addr::from(*quote.get(8..)?.first_chunk::<16>()?);
-            let victim = Ipv6Addr::from(*quote.get(24..)?.first_chunk::<16>()?);
-            (
-                source.into(),
-                victim.into(),
-                *quote.get(6)?,
-                quote.get(40..)?,
-            )
-        }
-        _ => return None,
-    };
+    let (source, victim, quoted_protocol, ports): (IpAddr, IpAddr, u8, &[u8]) =
+        match (protocol, kind) {
+            (1, 3) => {
+                let header: &[u8; 20] = quote.first_chunk()?;
+                let [
+                    first,
+                    _,
+                    _,
+                    _,
+                    _,
+                    _,
+                    _,
+                    _,
+                    _,
+                    quoted_protocol,
+                    _,
+                    _,
+                    s0,
+                    s1,
+                    s2,
+                    s3,
+                    d0,
+                    d1,
+                    d2,
+                    d3,
+                ] = *header;
+                let ports = quote.get(usize::from(first & 0x0f) * 4..)?;
+                (
+                    Ipv4Addr::new(s0, s1, s2, s3).into(),
+                    Ipv4Addr::new(d0, d1, d2, d3).into(),
+                    quoted_protocol,
+                    ports,
+                )
+            }
+            (58, 1) => {
+                let source = Ipv6Addr::from(*quote.get(8..)?.first_chunk::<16>()?);
+                let victim = Ipv6Addr::from(*quote.get(24..)?.first_chunk::<16>()?);
+                (
+                    source.into(),
+                    victim.into(),
+                    *quote.get(6)?,
+                    quote.get(40..)?,
+                )
+            }
+            _ => return None,
+        };
     let [_, _, high, low] = *ports.first_chunk()?;
     let path = Path {
         source,
         victim,
         victim_port: u16::from_be_bytes([high, low]),
     };
-    (matches!(carried, 6 | 17) && source == receiver).then_some(Packet::Unreachable(path))
+    (matches!(quoted_protocol, 6 | 17) && source == receiver).then_some(Packet::Unreachable(path))
 }
 
 #[inline(always)]

@@ -502,8 +502,8 @@ proptest::proptest! {
         bytes[ether_type] = 8;
         bytes.extend([0x45, 0, 0, 32, 0, 1, 0, 0, 64, 17, 0, 0, 192, 0, 2, 1, 192, 0, 2, 2]);
         bytes.extend(b"\x13\xc4\x13\xc5\0\x0c\0\0ping and padding");
-        for (place, byte) in &edits {
-            bytes[*place % (ip + 28)] = *byte;
+        for (index, byte) in &edits {
+            bytes[*index % (ip + 28)] = *byte;
         }
         let bytes = &bytes[..bytes.len() - 2 * cut];
         let frame = Frame { at: log_format::time::Timestamp::ZERO, link, bytes, original_length: 0, number: 1 };

@@ -22,28 +22,28 @@ impl<T: Copy + Default, const N: usize> Paged<T, N> {
     }
 
     #[inline]
-    pub(crate) fn get(&self, at: usize) -> T {
-        let page = self.pages.get(at / N).and_then(Option::as_ref);
-        page.and_then(|page| page.get(at % N))
+    pub(crate) fn get(&self, index: usize) -> T {
+        let page = self.pages.get(index / N).and_then(Option::as_ref);
+        page.and_then(|page| page.get(index % N))
             .copied()
             .unwrap_or_default()
     }
 
     /// Starts to load an element that is needed soon.
     #[inline]
-    pub(crate) fn prefetch(&self, at: usize) {
-        let page = self.pages.get(at / N).and_then(Option::as_ref);
-        if let Some(element) = page.and_then(|page| page.get(at % N)) {
+    pub(crate) fn prefetch(&self, index: usize) {
+        let page = self.pages.get(index / N).and_then(Option::as_ref);
+        if let Some(element) = page.and_then(|page| page.get(index % N)) {
             crate::prefetch::value(element);
         }
     }
 
     /// An element for writing; `None` if the index is out of range.
     #[inline]
-    pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
-        let page = self.pages.get_mut(at / N)?;
+    pub(crate) fn get_mut(&mut self, index: usize) -> Option<&mut T> {
+        let page = self.pages.get_mut(index / N)?;
         page.get_or_insert_with(|| Box::new([T::default(); N]))
-            .get_mut(at % N)
+            .get_mut(index % N)
     }
 
     #[cfg(test)]

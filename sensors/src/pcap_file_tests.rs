@@ -51,20 +51,20 @@ proptest! {
 fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
     let path = std::env::temp_dir().join(format!("palisade-records-{name}-{}", std::process::id()));
     std::fs::write(&path, bytes).unwrap();
-    let both = PcapFile::open(&path);
-    let alone = PcapFile::open(&path);
+    let with_fast_reader = PcapFile::open(&path);
+    let libpcap_only = PcapFile::open(&path);
     std::fs::remove_file(&path).unwrap();
-    let mut both = both.unwrap();
-    let mut alone = PcapFile {
+    let mut with_fast_reader = with_fast_reader.unwrap();
+    let mut libpcap_only = PcapFile {
         records: None,
-        ..alone.unwrap()
+        ..libpcap_only.unwrap()
     };
     loop {
-        match (both.next(), alone.next()) {
+        match (with_fast_reader.next(), libpcap_only.next()) {
             (Some(Ok(frame)), Some(Ok(expected))) => assert_eq!(frame, expected),
             (end, expected) => {
                 assert_eq!(format!("{end:?}"), format!("{expected:?}"));
-                return (both.count, both.passed);
+                return (with_fast_reader.count, with_fast_reader.passed);
             }
         }
     }
@@ -85,7 +85,7 @@ fn file(magic: u32, snap_length: u32, records: &[[u32; 3]]) -> Vec<u8> {
                 .into_iter()
                 .flat_map(u32::to_ne_bytes),
         );
-        bytes.extend((0..length).map(|place| (place + seconds) as u8));
+        bytes.extend((0..length).map(|offset| (offset + seconds) as u8));
     }
     bytes
 }

@@ -40,8 +40,8 @@ impl Modes {
 
     /// Sets the mode of a rule.
     pub fn set(&mut self, rule: Rule, mode: Mode) {
-        if let Some(held) = self.0.get_mut(rule as usize) {
-            *held = mode;
+        if let Some(slot) = self.0.get_mut(rule as usize) {
+            *slot = mode;
         }
     }
 }
@@ -413,8 +413,8 @@ mod tests {
             },
             PortRange { first: 9, last: 3 },
         ]);
-        let has: Vec<u16> = (0..=u16::MAX).filter(|port| ports.has(*port)).collect();
-        assert_eq!(has, [5060, 5061, 5062, 65_535]);
+        let contained: Vec<u16> = (0..=u16::MAX).filter(|port| ports.has(*port)).collect();
+        assert_eq!(contained, [5060, 5061, 5062, 65_535]);
     }
 
     #[test]

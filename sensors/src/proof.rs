@@ -99,22 +99,26 @@ impl LatestNonces {
     /// before this packet or, for a retransmission, after it. Only our own systems are compared
     /// with each other: an attacker could repeat its nonce in a challenge of its own, to make the
     /// nonce useless as proof.
-    fn is_shared(&mut self, given: Given, is_ours: bool) -> bool {
-        let Given { nonce, by, to } = given;
-        let elsewhere = self
+    fn is_shared(&mut self, sent_nonce: Given, is_ours: bool) -> bool {
+        let Given { nonce, by, to } = sent_nonce;
+        let same_nonce_before = self
             .by_nonce
             .get_mut(index(nonce))
-            .and_then(|index| index.replace(given));
-        let elsewhere = if is_ours { elsewhere } else { None };
-        let elsewhere = elsewhere.filter(|before| self.latest(before.by) == Some(nonce));
-        let here = self
+            .and_then(|slot| slot.replace(sent_nonce));
+        let same_nonce_before = if is_ours { same_nonce_before } else { None };
+        let same_nonce_before =
+            same_nonce_before.filter(|before| self.latest(before.by) == Some(nonce));
+        let same_victim_before = self
             .by_victim
             .get_mut(slot_of(by))
-            .and_then(|index| index.replace(given));
-        let here = here.filter(|before| before.by == by);
-        [here, elsewhere].into_iter().flatten().any(|before| {
-            before.nonce == nonce && before.to != to && before.to != by && before.by != to
-        })
+            .and_then(|slot| slot.replace(sent_nonce));
+        let same_victim_before = same_victim_before.filter(|before| before.by == by);
+        [same_victim_before, same_nonce_before]
+            .into_iter()
+            .flatten()
+            .any(|before| {
+                before.nonce == nonce && before.to != to && before.to != by && before.by != to
+            })
     }
 
     fn latest(&self, victim: Subject) -> Option<u64> {
@@ -236,12 +240,12 @@ impl NonceEcho {
         let nonce = self.nonce_hash(nonce);
         self.note(self.pair_hash(to, by, nonce));
         self.current.sent.set(nonce);
-        let given = Given {
+        let sent_nonce = Given {
             nonce,
             by: Subject::of(by),
             to: Subject::of(to),
         };
-        if self.latest.is_shared(given, is_ours) {
+        if self.latest.is_shared(sent_nonce, is_ours) {
             self.note_shared(nonce, now);
         }
     }
@@ -318,15 +322,15 @@ impl NonceEcho {
 
     /// Notes the tag of a refusal. Returns whether another source was sent it before this one.
     fn is_of_others(&mut self, hash: u64, by: IpAddr, tag: &[u8]) -> bool {
-        let given = self
+        let tag_key = self
             .key
             .seal(Purpose::SharedNonce)
             .address(by)
             .bytes(tag)
             .finish();
-        let is_of_others = self.has(given) && !self.has(TagOrigin::Refused.mark(hash));
-        self.note(given);
-        is_of_others
+        let was_sent_to_others = self.has(tag_key) && !self.has(TagOrigin::Refused.mark(hash));
+        self.note(tag_key);
+        was_sent_to_others
     }
 
     /// The kind of response in which the victim sent this tag to this source; `None` if it did not
@@ -613,11 +617,11 @@ impl Filter {
     }
 
     fn swap(&mut self, index: usize, slot: usize, fingerprint: u32) -> u32 {
-        let held = self
+        let stored = self
             .buckets
             .get_mut(index)
             .and_then(|bucket| bucket.get_mut(slot));
-        held.map_or(0, |held| std::mem::replace(held, fingerprint))
+        stored.map_or(0, |stored| std::mem::replace(stored, fingerprint))
     }
 }
 

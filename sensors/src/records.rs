@@ -62,14 +62,14 @@ impl<R: Read> Records<R> {
             NANOS => 1,
             _ => return None,
         };
-        let longest = (snap_length as usize).min(BLOCK - RECORD_HEADER);
+        let max_packet_length = (snap_length as usize).min(BLOCK - RECORD_HEADER);
         let is_usual = version.to_ne_bytes() == VERSION.as_flattened();
         is_usual.then(|| Self {
             source,
             block: vec![0; BLOCK].into(),
             unread: 0..0,
             unit,
-            longest,
+            longest: max_packet_length,
         })
     }
 
@@ -138,5 +138,5 @@ impl<R: Read> Records<R> {
 #[inline]
 fn words<const N: usize>(bytes: &[u8]) -> [u32; N] {
     let (words, _) = bytes.as_chunks::<4>();
-    std::array::from_fn(|at| words.get(at).map_or(0, |word| u32::from_ne_bytes(*word)))
+    std::array::from_fn(|index| words.get(index).map_or(0, |word| u32::from_ne_bytes(*word)))
 }

@@ -59,11 +59,11 @@ pub(crate) struct ServerLookup {
 }
 
 impl ServerLookup {
-    pub(crate) fn new(all: &[VirtualServer], key: Key) -> Self {
+    pub(crate) fn new(servers: &[VirtualServer], key: Key) -> Self {
         let mut by_mac = HashMap::with_hasher(key);
         let mut by_address = HashMap::with_hasher(key);
         let mut nics: Vec<(GuestNic, usize)> = Vec::new();
-        for (index, server) in all.iter().enumerate() {
+        for (index, server) in servers.iter().enumerate() {
             by_address.extend(server.addresses.iter().map(|address| (*address, index)));
             nics.extend(server.nics.iter().map(|nic| (nic.clone(), index)));
         }
@@ -73,7 +73,7 @@ impl ServerLookup {
                 .map(|((nic, _), id)| (number(nic.mac), NicId(id))),
         );
         Self {
-            all: all.to_vec(),
+            all: servers.to_vec(),
             nics,
             by_mac,
             by_address,
@@ -109,16 +109,16 @@ impl ServerLookup {
     #[inline]
     pub(crate) fn is_forged(&self, nic: NicId, ends: AddressPair) -> bool {
         let (source, destination) = ends;
-        let holds = |networks: &[IpNet], address: IpAddr| {
+        let any_contains = |networks: &[IpNet], address: IpAddr| {
             networks.iter().any(|network| network.contains(&address))
         };
         self.nic(nic).is_some_and(|(nic, server)| {
             !server.addresses.contains(&source)
-                && !holds(&server.allowed, source)
+                && !any_contains(&server.allowed, source)
                 && nic
                     .only_to
                     .as_ref()
-                    .is_none_or(|networks| holds(networks, destination))
+                    .is_none_or(|networks| any_contains(networks, destination))
         })
     }
 

@@ -181,8 +181,8 @@ fn diversions(message: &Message<'_>) -> Vec<String> {
         (_, Some(300..400)) if is_invite => &["contact", "m"],
         _ => return Vec::new(),
     };
-    let all = Vec::from_iter(dialog::values(message, names)).join(",");
-    let uris = all
+    let joined_values = Vec::from_iter(dialog::values(message, names)).join(",");
+    let uris = joined_values
         .split(',')
         .map(|entry| entry.split(['<', '>']).nth(1).unwrap_or(entry).trim());
     // An attended transfer joins two calls that were counted when they began.

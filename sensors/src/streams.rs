@@ -260,9 +260,9 @@ impl Streams {
         }
         let (ends, side) = ends_of(direction);
         let connection = self.connection_mut(&ends)?;
-        let before = connection.held();
+        let bytes_before = connection.held();
         let item = connection.take(side);
-        self.count_bytes(&ends, before);
+        self.count_bytes(&ends, bytes_before);
         if item.is_none() {
             return self.conclude(&ends, side).map(StreamItem::TlsEnded);
         }
@@ -387,7 +387,7 @@ impl Streams {
         let has_heard = other
             .opened
             .is_some_and(|opened| other.order.has_sent_since(opened, acknowledged));
-        let is_news = has_sent && !other.is_proven || has_heard && !sender.is_proven;
+        let is_newly_proven = has_sent && !other.is_proven || has_heard && !sender.is_proven;
         other.is_proven |= has_sent;
         sender.is_proven |= has_heard;
         // The sender received more than the sensor saw: the capture lost segments.
@@ -396,14 +396,14 @@ impl Streams {
             && sender.order.is_near(sequence)
             && other.order.is_behind(acknowledged);
         if is_behind {
-            let before = connection.held();
+            let bytes_before = connection.held();
             let (_, other) = connection.halves_mut(side);
             other.order.forget();
             other.framer.skip_gap();
-            self.count_bytes(ends, before);
+            self.count_bytes(ends, bytes_before);
             self.lost += 1;
         }
-        if is_news {
+        if is_newly_proven {
             self.settle(ends);
         }
     }
@@ -415,7 +415,7 @@ impl Streams {
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
-        let before = connection.held();
+        let bytes_before = connection.held();
         let half = connection.half_mut(side);
         if half.is_proven && !half.order.is_near(begin) {
             // The segment may be forged.
@@ -427,7 +427,7 @@ impl Streams {
                 .ends(begin.wrapping_add(length_of(segment.payload)));
         }
         self.lost += u64::from(placed == Placed::AfterGap);
-        self.count_bytes(ends, before);
+        self.count_bytes(ends, bytes_before);
         self.refresh(ends);
         self.make_room(ends);
     }
@@ -435,7 +435,7 @@ impl Streams {
     /// Makes sure that there is a connection for data.
     fn begin(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
         let half_open = self.half_open.get(ends).copied();
-        let fits = half_open.filter(|half_open| {
+        let matching_handshake = half_open.filter(|half_open| {
             let number = if half_open.client == side {
                 Some(half_open.opened)
             } else {
@@ -445,7 +445,7 @@ impl Streams {
                 segment.begin().wrapping_sub(number).wrapping_sub(1) <= MAX_DISTANCE
             })
         });
-        match (self.connection_mut(ends), fits) {
+        match (self.connection_mut(ends), matching_handshake) {
             (Some(connection), Some(half_open)) if !connection.is_proven() => {
                 // The capture shows only one direction, or lost the answer: this is another
                 // connection on the same ports.
@@ -595,12 +595,12 @@ impl Streams {
             let oldest = self.settled.oldest().map(|(oldest, _)| *oldest);
             self.lost += u64::from(oldest.is_some_and(|oldest| self.remove(&oldest)));
         }
-        let held = connection.held();
-        self.unsettled_bytes = self.unsettled_bytes.saturating_sub(held);
-        self.settled_bytes += held;
+        let buffered_bytes = connection.held();
+        self.unsettled_bytes = self.unsettled_bytes.saturating_sub(buffered_bytes);
+        self.settled_bytes += buffered_bytes;
         let share = self.shares.entry(source).or_default();
         share.connections += 1;
-        share.bytes += held;
+        share.bytes += buffered_bytes;
         connection.is_settled = true;
         self.settled.insert(*ends, connection);
     }
@@ -614,12 +614,12 @@ impl Streams {
         let Some(connection) = self.settled.remove(ends) else {
             return false;
         };
-        let held = connection.held();
-        self.settled_bytes = self.settled_bytes.saturating_sub(held);
+        let buffered_bytes = connection.held();
+        self.settled_bytes = self.settled_bytes.saturating_sub(buffered_bytes);
         let source = source_of(end(ends, connection.client).0);
         if let Some(share) = self.shares.get_mut(&source) {
             share.connections = share.connections.saturating_sub(1);
-            share.bytes = share.bytes.saturating_sub(held);
+            share.bytes = share.bytes.saturating_sub(buffered_bytes);
             if share.connections == 0 {
                 self.shares.remove(&source);
             }
@@ -637,15 +637,15 @@ impl Streams {
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
-        let held = connection.held();
+        let buffered_bytes = connection.held();
         let is_settled = connection.is_settled;
         let source = source_of(end(ends, connection.client).0);
         if !is_settled {
-            self.unsettled_bytes = (self.unsettled_bytes + held).saturating_sub(before);
-        } else if held != before {
-            self.settled_bytes = (self.settled_bytes + held).saturating_sub(before);
+            self.unsettled_bytes = (self.unsettled_bytes + buffered_bytes).saturating_sub(before);
+        } else if buffered_bytes != before {
+            self.settled_bytes = (self.settled_bytes + buffered_bytes).saturating_sub(before);
             if let Some(share) = self.shares.get_mut(&source) {
-                share.bytes = (share.bytes + held).saturating_sub(before);
+                share.bytes = (share.bytes + buffered_bytes).saturating_sub(before);
             }
         }
     }
@@ -656,7 +656,7 @@ impl Streams {
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
-        let before = connection.held();
+        let bytes_before = connection.held();
         let source = source_of(end(ends, connection.client).0);
         let is_settled = connection.is_settled;
         let share = self.shares.get(&source).map_or(0, |share| share.bytes);
@@ -664,7 +664,7 @@ impl Streams {
             if let Some(connection) = self.settled.get_mut(ends) {
                 connection.clear_buffers();
             }
-            self.count_bytes(ends, before);
+            self.count_bytes(ends, bytes_before);
             self.lost += 1;
         }
         while self.settled_bytes > MAX_SETTLED_BYTES

@@ -162,9 +162,9 @@ fn a_client_cannot_hide_its_messages_by_calling_from_a_port_of_the_web() {
 #[test]
 fn messages_whose_lines_end_without_a_carriage_return_are_read() {
     let bare = b"REGISTER sip:pbx SIP/2.0\nContent-Length: 0\n\n";
-    let said = Talk::new(5_060).say(Client, &[&bare[..], REGISTER].concat());
+    let items = Talk::new(5_060).say(Client, &[&bare[..], REGISTER].concat());
     assert_eq!(
-        said,
+        items,
         [over(Transport::Tcp, bare), over(Transport::Tcp, REGISTER)]
     );
 }
@@ -357,12 +357,12 @@ proptest! {
     #[test]
     fn random_splits_give_the_same_items(
         pieces in proptest::collection::vec(piece(), 0..8),
-        places in proptest::collection::vec(any::<proptest::sample::Index>(), 0..12),
+        cut_points in proptest::collection::vec(any::<proptest::sample::Index>(), 0..12),
         is_server in any::<bool>(),
         is_web in any::<bool>(),
     ) {
         let bytes = pieces.concat();
-        let mut ends: Vec<usize> = places.iter().map(|place| place.index(bytes.len() + 1)).collect();
+        let mut ends: Vec<usize> = cut_points.iter().map(|cut_point| cut_point.index(bytes.len() + 1)).collect();
         ends.extend([0, bytes.len()]);
         ends.sort_unstable();
         let from = if is_server { Server } else { Client };

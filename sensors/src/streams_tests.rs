@@ -61,14 +61,14 @@ fn counted(streams: &mut Streams) -> (usize, usize) {
         } else {
             &mut streams.unsettled
         };
-        let mut held = 0;
+        let mut buffered_bytes = 0;
         for _ in 0..table.len() {
             let (ends, connection) = table.pop_oldest().unwrap();
             assert_eq!(connection.is_settled, is_settled);
-            held += connection.held();
+            buffered_bytes += connection.held();
             table.insert(ends, connection);
         }
-        held
+        buffered_bytes
     };
     (count(true), count(false))
 }
@@ -96,10 +96,10 @@ fn count(sequence: u32, bytes: &[u8]) -> u32 {
 }
 
 /// Cuts a stream at these offsets.
-fn cut<'a>(first: u32, bytes: &'a [u8], places: &[usize]) -> Vec<Segment<'a>> {
-    let mut ends: Vec<usize> = places
+fn cut<'a>(first: u32, bytes: &'a [u8], offsets: &[usize]) -> Vec<Segment<'a>> {
+    let mut ends: Vec<usize> = offsets
         .iter()
-        .map(|place| place % (bytes.len() + 1))
+        .map(|offset| offset % (bytes.len() + 1))
         .collect();
     ends.extend([0, bytes.len()]);
     ends.sort_unstable();
@@ -166,11 +166,11 @@ fn a_stream_is_picked_up_where_a_message_begins() {
     let response = b"SIP/2.0 200 OK\r\nContent-Length: 0\r\n\r\n".to_vec();
     for whole in [request, response] {
         let bytes = [&rest[..], b"\r\n", &whole].concat();
-        for place in 0..bytes.len() {
+        for offset in 0..bytes.len() {
             assert_eq!(
-                read(&mut streams(), &cut(5, &bytes, &[place])),
+                read(&mut streams(), &cut(5, &bytes, &[offset])),
                 [&whole[..]],
-                "{place}"
+                "{offset}"
             );
         }
     }
@@ -185,10 +185,10 @@ fn after_a_gap_the_next_message_is_read() {
     let begins = segment(100, ACK, &bytes[..20]);
     // From the middle of the first message on, byte by byte: more pieces than may wait for a
     // missing one.
-    let places: Vec<usize> = (0..bytes.len()).collect();
-    let behind: Vec<Segment<'_>> = cut(100, &bytes, &places).split_off(30);
+    let offsets: Vec<usize> = (0..bytes.len()).collect();
+    let after_gap: Vec<Segment<'_>> = cut(100, &bytes, &offsets).split_off(30);
     assert_eq!(read(&mut streams, &[begins]), Vec::<Vec<u8>>::new());
-    assert_eq!(read(&mut streams, &behind), [next]);
+    assert_eq!(read(&mut streams, &after_gap), [next]);
     assert_eq!(streams.lost(), 1);
 }
 
@@ -198,15 +198,15 @@ fn the_header_of_a_message_that_is_too_long_is_read_and_what_follows_it() {
     let long = message(1, &body);
     let next = message(2, "");
     let bytes = [&long[..], &next].concat();
-    let places: Vec<usize> = (0..bytes.len()).step_by(1_400).collect();
+    let offsets: Vec<usize> = (0..bytes.len()).step_by(1_400).collect();
     let mut streams = streams();
-    let messages = read(&mut streams, &cut(1, &bytes, &places));
+    let messages = read(&mut streams, &cut(1, &bytes, &offsets));
     assert_eq!(messages, [long[..long.len() - body.len()].to_vec(), next]);
     let endless = vec![b'a'; 200_000];
-    let places: Vec<usize> = (0..endless.len()).step_by(1_400).collect();
+    let offsets: Vec<usize> = (0..endless.len()).step_by(1_400).collect();
     let begin = count(1, &bytes);
     assert_eq!(
-        read(&mut streams, &cut(begin, &endless, &places)),
+        read(&mut streams, &cut(begin, &endless, &offsets)),
         Vec::<Vec<u8>>::new()
     );
     assert!(held(&streams) <= 70_000, "{}", held(&streams));
@@ -530,18 +530,18 @@ proptest! {
     #[test]
     fn random_splits_give_the_same_messages(
         bodies in proptest::collection::vec("[a-z]{0,40}", 1..6),
-        places in proptest::collection::vec(0_usize..2_000, 0..20),
+        offsets in proptest::collection::vec(0_usize..2_000, 0..20),
         swaps in proptest::collection::vec(any::<proptest::sample::Index>(), 0..6),
         first in any::<u32>(),
     ) {
         let messages: Vec<Vec<u8>> = bodies.iter().enumerate().map(|(number, body)| message(number, body)).collect();
         let all = messages.concat();
-        let mut segments = cut(first, &all, &places);
+        let mut segments = cut(first, &all, &offsets);
         for swap in swaps {
-            let place = swap.index(segments.len());
-            segments.push(segments[place]);
-            if place + 1 < segments.len() {
-                segments.swap(place, place + 1);
+            let index = swap.index(segments.len());
+            segments.push(segments[index]);
+            if index + 1 < segments.len() {
+                segments.swap(index, index + 1);
             }
         }
         let mut streams = streams();
@@ -564,8 +564,8 @@ proptest! {
         for (is_back, sequence, flags, length) in segments {
             let at = sequence as usize;
             let payload = text.get(at..at + length).unwrap_or_default();
-            let forth = segment(sequence, flags, payload);
-            let segment = if is_back { Segment { payload, ..answer(sequence, sequence, flags) } } else { forth };
+            let to_server = segment(sequence, flags, payload);
+            let segment = if is_back { Segment { payload, ..answer(sequence, sequence, flags) } } else { to_server };
             streams.add(&segment);
             while streams.next_message(&segment.direction()).is_some() {}
             let counted = counted(&mut streams);

@@ -230,16 +230,16 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let slots = &self.slots;
-        let is_held = |index: &u32| {
+        let has_key = |index: &u32| {
             slots
                 .get(*index as usize)
                 .is_some_and(|slot| slot.key == *key)
         };
-        let held = self
+        let entry = self
             .indexes
-            .find_entry(self.hasher.hash_one(key), is_held)
+            .find_entry(self.hasher.hash_one(key), has_key)
             .ok()?;
-        let (index, _) = held.remove();
+        let (index, _) = entry.remove();
         self.unlink(index);
         self.free.push(index);
         self.slot_mut(index)?.value.take()
@@ -259,12 +259,12 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     }
 
     fn link_newest(&mut self, index: u32) {
-        let second = self.newest;
+        let previous_newest = self.newest;
         if let Some(slot) = self.slot_mut(index) {
-            slot.older = second;
+            slot.older = previous_newest;
             slot.newer = NONE;
         }
-        match self.slot_mut(second) {
+        match self.slot_mut(previous_newest) {
             Some(slot) => slot.newer = index,
             None => self.oldest = index,
         }

@@ -78,23 +78,23 @@ pub enum ParseError {
 
 /// Reads a datagram to or from a TFTP server, at most its first 512 bytes.
 pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
-    let short = ParseError::Short(payload.len());
-    let (operation, rest) = take_u16(payload).ok_or(short)?;
+    let too_short = ParseError::Short(payload.len());
+    let (operation, rest) = take_u16(payload).ok_or(too_short)?;
     match operation {
         1 => read_request(rest, false),
         2 => read_request(rest, true),
         3 => {
-            let (block, data) = take_u16(rest).ok_or(short)?;
+            let (block, data) = take_u16(rest).ok_or(too_short)?;
             Ok(Packet::Data {
                 block,
                 length: data.len(),
             })
         }
         4 => Ok(Packet::Acknowledgement {
-            block: take_u16(rest).ok_or(short)?.0,
+            block: take_u16(rest).ok_or(too_short)?.0,
         }),
         5 => Ok(Packet::Error {
-            code: take_u16(rest).ok_or(short)?.0,
+            code: take_u16(rest).ok_or(too_short)?.0,
         }),
         6 => Ok(Packet::OptionsAccepted),
         other => Err(ParseError::Operation(other)),
@@ -122,12 +122,15 @@ fn read_request(bytes: &[u8], is_write: bool) -> Result<Packet<'_>, ParseError> 
 
 /// Parses a transfer mode, ignoring case (RFC 1350, 5).
 fn mode_of(word: &[u8]) -> Mode {
-    let is = |known: &str| word.eq_ignore_ascii_case(known.as_bytes());
-    match () {
-        () if is("octet") => Mode::Octet,
-        () if is("netascii") => Mode::NetAscii,
-        () if is("mail") => Mode::Mail,
-        () => Mode::Other,
+    let is_named = |known: &str| word.eq_ignore_ascii_case(known.as_bytes());
+    if is_named("octet") {
+        Mode::Octet
+    } else if is_named("netascii") {
+        Mode::NetAscii
+    } else if is_named("mail") {
+        Mode::Mail
+    } else {
+        Mode::Other
     }
 }
 
@@ -169,13 +172,13 @@ pub fn mac_of(name: &[u8]) -> Option<[u8; 6]> {
 /// The digits of a MAC, with or without a vendor's prefix.
 fn digits_of(token: &[u8]) -> Option<&[u8]> {
     let before = token.get(..token.len().checked_sub(MAC_DIGITS)?)?;
-    let is_whole = before.is_empty()
+    let has_valid_prefix = before.is_empty()
         || PREFIXES
             .iter()
             .any(|prefix| prefix.eq_ignore_ascii_case(before));
     token
         .get(before.len()..)
-        .filter(|digits| is_whole && is_hexadecimal(digits))
+        .filter(|digits| has_valid_prefix && is_hexadecimal(digits))
 }
 
 fn is_hexadecimal(digits: &[u8]) -> bool {
@@ -227,8 +230,8 @@ fn mac_in_pairs(name: &[u8], begin: usize) -> Option<[u8; 6]> {
         }
         let mut mac = [0; 6];
         for (octet, part) in mac.iter_mut().zip(bytes.chunks(3)) {
-            let is_parted = part.get(2).is_none_or(|byte| *byte == separator);
-            if !is_parted {
+            let has_separator = part.get(2).is_none_or(|byte| *byte == separator);
+            if !has_separator {
                 return None;
             }
             *octet = octet_from(part)?;

@@ -27,14 +27,16 @@ impl Timeline {
                 self.now = at;
                 self.shown = Some(at);
             }
-            Some(shown) if at >= shown => {
+            Some(last_frame_time) if at >= last_frame_time => {
                 // In nanoseconds, since a `Duration` costs a division for each frame.
                 self.now = Timestamp::from_nanos(
-                    self.now.nanos().saturating_add(at.nanos() - shown.nanos()),
+                    self.now
+                        .nanos()
+                        .saturating_add(at.nanos() - last_frame_time.nanos()),
                 );
                 self.shown = Some(at);
             }
-            Some(shown) if shown.since(at) > REORDERED => self.shown = Some(at),
+            Some(last_frame_time) if last_frame_time.since(at) > REORDERED => self.shown = Some(at),
             Some(_) => {}
         }
         self.now
@@ -47,14 +49,16 @@ impl Timeline {
 
     /// Converts a time of the engine, at or after the last frame, to the frames' clock.
     pub(crate) fn frame_time(&self, now: Timestamp) -> Timestamp {
-        self.shown
-            .map_or(now, |shown| shown.after(now.since(self.now)))
+        self.shown.map_or(now, |last_frame_time| {
+            last_frame_time.after(now.since(self.now))
+        })
     }
 
     /// The engine's time between frames, when the frames' clock shows `at`.
     pub(crate) fn at(&self, at: Timestamp) -> Timestamp {
-        self.shown
-            .map_or(at, |shown| self.now.after(at.since(shown)))
+        self.shown.map_or(at, |last_frame_time| {
+            self.now.after(at.since(last_frame_time))
+        })
     }
 }
 

@@ -69,9 +69,9 @@ impl Records {
     /// Takes the next bytes.
     pub(crate) fn feed(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && !self.is_broken {
-            let passed = self.left.min(bytes.len());
-            self.left -= passed;
-            bytes = bytes.get(passed..).unwrap_or_default();
+            let skipped = self.left.min(bytes.len());
+            self.left -= skipped;
+            bytes = bytes.get(skipped..).unwrap_or_default();
             if let Some((byte, rest)) = bytes.split_first() {
                 if let Some(slot) = self.header.get_mut(usize::from(self.held)) {
                     *slot = *byte;

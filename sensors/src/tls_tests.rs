@@ -112,11 +112,11 @@ proptest! {
     fn random_splits_give_the_same_shape(
         kinds in proptest::collection::vec((20_u8..25, any::<u8>(), 0_usize..600), 0..12),
         junk in proptest::collection::vec(any::<u8>(), 0..20),
-        place in any::<proptest::sample::Index>(),
+        cut_point in any::<proptest::sample::Index>(),
     ) {
         let records: Vec<Vec<u8>> = kinds.into_iter().map(|(kind, first, length)| record(kind, first, length)).collect();
         let bytes = [records.concat(), junk].concat();
-        let (one, two) = bytes.split_at(place.index(bytes.len() + 1));
+        let (one, two) = bytes.split_at(cut_point.index(bytes.len() + 1));
         let mut split = Records::default();
         split.feed(one);
         split.feed(two);

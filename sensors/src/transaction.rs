@@ -141,33 +141,33 @@ impl Transactions {
             waiting.kinds = 0;
         }
         waiting.kinds |= bit_of(attempt.kind);
-        let known = waiting.table.entry(key)?;
+        let slot = waiting.table.entry(key)?;
         let mut pending = 1;
         let mut started = now;
         let mut is_registered = false;
-        if let Some(other) = known {
-            let before = other.attempt;
-            let is_waiting = other.pending > 0;
-            started = other.started.max(now);
-            is_registered = other.is_registered;
-            let is_same_account =
-                (before.account, before.users) == (attempt.account, attempt.users);
-            let is_repeated = before.fingerprint == attempt.fingerprint
+        if let Some(earlier) = slot {
+            let earlier_attempt = earlier.attempt;
+            let is_waiting = earlier.pending > 0;
+            started = earlier.started.max(now);
+            is_registered = earlier.is_registered;
+            let is_same_account = (earlier_attempt.account, earlier_attempt.users)
+                == (attempt.account, attempt.users);
+            let is_repeated = earlier_attempt.fingerprint == attempt.fingerprint
                 && is_same_account
-                && before.masking == attempt.masking;
+                && earlier_attempt.masking == attempt.masking;
             if is_repeated && (is_waiting || !is_registered) {
                 return None;
             }
             if (is_waiting || is_registered)
-                && (!is_same_account || before.masking == Masking::SameBranch)
+                && (!is_same_account || earlier_attempt.masking == Masking::SameBranch)
             {
-                attempt = attempt.beside(&before, secret);
+                attempt = attempt.beside(&earlier_attempt, secret);
             }
-            pending = other.pending.saturating_add(1);
+            pending = earlier.pending.saturating_add(1);
         }
         let has_response = false;
         let is_counted = false;
-        *known = Some(Transaction {
+        *slot = Some(Transaction {
             started,
             pending,
             has_response,
@@ -361,10 +361,10 @@ impl Transactions {
 }
 
 impl Waiting {
-    fn new(capacity: usize, lasts: Duration) -> Self {
+    fn new(capacity: usize, time_to_live: Duration) -> Self {
         Self {
             table: Table::new(capacity, Hashed),
-            lasts,
+            lasts: time_to_live,
             expired: 0,
             kinds: 0,
         }

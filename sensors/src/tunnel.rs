@@ -87,12 +87,12 @@ fn read_gre(bytes: &[u8]) -> Option<Carried<'_>> {
         // Version 1 carries PPP. GRE routing is obsolete since RFC 2784.
         return Some(Carried::Packet(Packet::OtherIp));
     }
-    let options = [CHECKSUM, KEY, SEQUENCE]
+    let optional_bytes = [CHECKSUM, KEY, SEQUENCE]
         .iter()
         .filter(|flag| flags & **flag != 0)
         .count()
         * 4;
-    let rest = rest.get(options..)?;
+    let rest = rest.get(optional_bytes..)?;
     match ether_type {
         TRANSPARENT_ETHERNET => after_ether_type(rest.get(12..)?),
         _ => read_ether_type(ether_type, rest),

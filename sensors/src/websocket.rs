@@ -230,14 +230,14 @@ impl Deframer {
     }
 
     fn read_payload(&mut self, frame: Frame, bytes: &mut &[u8]) -> Frame {
-        let left = usize::try_from(frame.length - frame.done).unwrap_or(usize::MAX);
-        let (here, rest) = bytes.split_at_checked(left).unwrap_or((bytes, &[]));
+        let remaining = usize::try_from(frame.length - frame.done).unwrap_or(usize::MAX);
+        let (available, rest) = bytes.split_at_checked(remaining).unwrap_or((bytes, &[]));
         *bytes = rest;
         if !frame.is_control() && !self.is_compressed {
-            let kept = here
+            let kept = available
                 .len()
                 .min(MAX_MESSAGE.saturating_sub(self.message.len()));
-            let kept = here.get(..kept).unwrap_or_default();
+            let kept = available.get(..kept).unwrap_or_default();
             match frame.mask {
                 None => self.message.extend_from_slice(kept),
                 Some(mask) => {
@@ -250,7 +250,7 @@ impl Deframer {
             }
         }
         Frame {
-            done: frame.done + here.len() as u64,
+            done: frame.done + available.len() as u64,
             ..frame
         }
     }

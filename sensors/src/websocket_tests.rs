@@ -27,7 +27,7 @@ fn frame(first: u8, mask: Option<[u8; 4]>, payload: &[u8]) -> Vec<u8> {
         payload
             .iter()
             .enumerate()
-            .map(|(place, byte)| byte ^ mask[place % 4]),
+            .map(|(index, byte)| byte ^ mask[index % 4]),
     );
     bytes
 }
@@ -181,7 +181,7 @@ proptest! {
     #[test]
     fn random_splits_give_the_same_messages(
         messages in proptest::collection::vec((proptest::collection::vec(any::<u8>(), 1..300), any::<Option<[u8; 4]>>()), 1..6),
-        places in proptest::collection::vec(0_usize..2_000, 0..20),
+        offsets in proptest::collection::vec(0_usize..2_000, 0..20),
         middle in 0_usize..300,
     ) {
         let mut bytes = Vec::new();
@@ -191,7 +191,7 @@ proptest! {
             bytes.extend(frame(PING, *mask, b"ping"));
             bytes.extend(frame(0x80, *mask, two));
         }
-        let mut ends: Vec<usize> = places.iter().map(|place| place % (bytes.len() + 1)).collect();
+        let mut ends: Vec<usize> = offsets.iter().map(|offset| offset % (bytes.len() + 1)).collect();
         ends.extend([0, bytes.len()]);
         ends.sort_unstable();
         let expected: Vec<Step> = messages.iter().map(|(payload, _)| message(payload)).collect();
@@ -201,10 +201,10 @@ proptest! {
     #[test]
     fn no_bytes_stop_the_reader(
         bytes in proptest::collection::vec(any::<u8>(), 0..600),
-        place in 0_usize..600,
+        offset in 0_usize..600,
     ) {
         let whole = steps([&bytes[..]]);
-        let (one, two) = bytes.split_at(place.min(bytes.len()));
+        let (one, two) = bytes.split_at(offset.min(bytes.len()));
         prop_assert_eq!(steps([one, two]), whole);
         request(&bytes);
         response(&bytes);

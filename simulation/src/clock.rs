@@ -71,12 +71,12 @@ impl HostClock {
         scale(counted, MILLION, MILLION + self.skew.drift - Skew::NO_DRIFT)
     }
 
-    fn drifted(&self, passed: Duration) -> Duration {
-        scale(passed, MILLION + self.skew.drift - Skew::NO_DRIFT, MILLION)
+    fn drifted(&self, elapsed: Duration) -> Duration {
+        scale(elapsed, MILLION + self.skew.drift - Skew::NO_DRIFT, MILLION)
     }
 }
 
-fn scale(time: Duration, by: u64, of: u64) -> Duration {
-    let nanos = time.as_nanos() * u128::from(by) / u128::from(of.max(1));
+fn scale(time: Duration, numerator: u64, denominator: u64) -> Duration {
+    let nanos = time.as_nanos() * u128::from(numerator) / u128::from(denominator.max(1));
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
 }

@@ -55,12 +55,13 @@ pub(crate) struct Held {
 impl Held {
     /// Whether a reopened log still has this state: no older state, no other vote in the same term,
     /// no missing entry.
-    pub(crate) fn is_kept_by(&self, now: &Self) -> bool {
-        let then = self.hard_state;
-        let since = now.hard_state;
-        let is_later = since.term > then.term;
-        let same_vote = since.term == then.term && (then.vote.is_none() || then.vote == since.vote);
-        (is_later || same_vote) && then.commit <= since.commit && (self.last <= now.last)
+    pub(crate) fn is_kept_by(&self, reopened: &Self) -> bool {
+        let before = self.hard_state;
+        let after = reopened.hard_state;
+        let is_later = after.term > before.term;
+        let same_vote =
+            after.term == before.term && (before.vote.is_none() || before.vote == after.vote);
+        (is_later || same_vote) && before.commit <= after.commit && (self.last <= reopened.last)
     }
 }
 
@@ -145,20 +146,20 @@ impl Rot {
             .enumerate()
             .skip(1)
             .filter(is_written)
-            .map(|(at, _)| at * BLOCK)
+            .map(|(index, _)| index * BLOCK)
             .collect();
         let Some(last) = written.last() else {
             return false;
         };
         // A batch may have several blocks.
-        let begins = |at: &&usize| {
+        let begins = |index: &&usize| {
             bytes
-                .get(**at..)
+                .get(**index..)
                 .is_some_and(|block| block.starts_with(b"WBAT"))
         };
         let begin = written.iter().rfind(begins).copied().unwrap_or_default();
         let before = written
-            .get(..written.partition_point(|at| *at < begin))
+            .get(..written.partition_point(|index| *index < begin))
             .unwrap_or_default();
         let mut prng = Prng::new(self.place);
         match self.kind {
@@ -350,9 +351,9 @@ impl Drive {
     }
 
     /// Reads the log without opening it. The host itself must find unreadable data.
-    fn view<T>(&self, look: impl Fn(&LogView<MemoryDisk>) -> T) -> Result<T, RecoverError> {
+    fn view<T>(&self, read: impl Fn(&LogView<MemoryDisk>) -> T) -> Result<T, RecoverError> {
         self.disk
-            .without_defects(|| LogView::open(&self.disk, &self.data).map(|view| look(&view)))
+            .without_defects(|| LogView::open(&self.disk, &self.data).map(|view| read(&view)))
     }
 
     fn is_new(&self) -> bool {
@@ -545,10 +546,10 @@ impl Drive {
         self.identity
     }
 
-    /// Begins the end of the process: fewer than `most` changes of the current work still reach the
-    /// disk.
-    pub(crate) fn begin_end(&mut self, most: u64, prng: &mut Prng) {
-        let changes = prng.below(most);
+    /// Begins the end of the process: fewer than `max_changes` changes of the current work still
+    /// reach the disk.
+    pub(crate) fn begin_end(&mut self, max_changes: u64, prng: &mut Prng) {
+        let changes = prng.below(max_changes);
         let is_cut = self.is_write_fault_under_way
             && matches!(self.write_fault, Some(WriteFault::Cut { .. }));
         if !is_cut {

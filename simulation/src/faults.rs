@@ -232,13 +232,13 @@ impl Faults {
             }
         }
         let is_on = |class| drawn.contains(&class) && !without.contains(&class);
-        let swarm = |class, yes: u64, no: u64| if is_on(class) { yes } else { no };
+        let value_for = |class, if_on: u64, if_off: u64| if is_on(class) { if_on } else { if_off };
         let strength = 1 + prng.below(4);
         let link_quality = LinkQuality {
-            drop: swarm(Class::Drop, 40 * strength, 0),
-            duplicate: swarm(Class::Duplicate, 40 * strength, 0),
-            slow: swarm(Class::Slow, 50 * strength, 0),
-            longest: Duration::from_millis(swarm(Class::LongDelays, 3_000, 300)),
+            drop: value_for(Class::Drop, 40 * strength, 0),
+            duplicate: value_for(Class::Duplicate, 40 * strength, 0),
+            slow: value_for(Class::Slow, 50 * strength, 0),
+            longest: Duration::from_millis(value_for(Class::LongDelays, 3_000, 300)),
             order: if is_on(Class::Reorder) {
                 Order::Free
             } else {
@@ -256,7 +256,7 @@ impl Faults {
         Self {
             gap: prng.between(Duration::from_millis(500), Duration::from_secs(8)),
             link_quality,
-            sync: Duration::from_millis(swarm(Class::SlowSync, 800, 20)),
+            sync: Duration::from_millis(value_for(Class::SlowSync, 800, 20)),
             skews,
             max_uncommitted: if is_on(Class::TightUncommitted) {
                 TIGHT_UNCOMMITTED
@@ -268,14 +268,14 @@ impl Faults {
             } else {
                 USUAL_TAIL
             },
-            spool_bytes: swarm(Class::SmallSpool, SMALL_SPOOL, USUAL_SPOOL),
-            chapter_entries: swarm(Class::SmallChapters, 24 + prng.below(104), USUAL_CHAPTER),
-            deltas: swarm(
+            spool_bytes: value_for(Class::SmallSpool, SMALL_SPOOL, USUAL_SPOOL),
+            chapter_entries: value_for(Class::SmallChapters, 24 + prng.below(104), USUAL_CHAPTER),
+            deltas: value_for(
                 Class::LargeReports,
                 AuthFailuresCounted::MAX_DELTAS as u64,
                 4,
             ),
-            keep_entries: swarm(Class::ShortLog, prng.below(MOST_KEPT), USUAL_KEPT),
+            keep_entries: value_for(Class::ShortLog, prng.below(MOST_KEPT), USUAL_KEPT),
             has_ended: false,
             prng,
             drawn,
@@ -350,13 +350,13 @@ impl Faults {
     pub(crate) fn sync_time(&mut self) -> Duration {
         let slow = self.prng.chance_per_mille(100);
         let stalls = self.prng.chance_per_mille(10);
-        let most = match (slow, stalls && self.is_on(Class::Stall)) {
+        let max_time = match (slow, stalls && self.is_on(Class::Stall)) {
             _ if self.has_ended => QUICK_SYNC,
             (_, true) => MOST_STALL,
             (true, false) => self.sync,
             (false, false) => QUICK_SYNC,
         };
-        Duration::from_micros(100) + self.prng.up_to(most)
+        Duration::from_micros(100) + self.prng.up_to(max_time)
     }
 
     /// Whether all faults have ended.
@@ -516,11 +516,11 @@ fn disk_fault(prng: &mut Prng) -> DiskFault {
 }
 
 fn skew(prng: &mut Prng) -> Skew {
-    let least = Skew::NO_OFFSET - MOST_SKEW;
-    let most = Skew::NO_OFFSET + MOST_SKEW;
+    let min_offset = Skew::NO_OFFSET - MOST_SKEW;
+    let max_offset = Skew::NO_OFFSET + MOST_SKEW;
     Skew {
         drift: prng.below(2 * Skew::NO_DRIFT),
-        offset: prng.between(least, most),
+        offset: prng.between(min_offset, max_offset),
     }
 }
 

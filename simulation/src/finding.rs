@@ -17,8 +17,8 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
         "{:<29} {:>6}  {:<13} what is wrong",
         "bug", "seed", "checker"
     );
-    let all = Vec::from_iter(Bug::all().filter(|bug| only.is_none_or(|only| only == *bug)));
-    let waiting = Mutex::new(all.iter().copied());
+    let bugs = Vec::from_iter(Bug::all().filter(|bug| only.is_none_or(|only| only == *bug)));
+    let waiting = Mutex::new(bugs.iter().copied());
     let found = AtomicUsize::new(0);
     let next = || {
         waiting
@@ -26,7 +26,7 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
             .unwrap_or_else(PoisonError::into_inner)
             .next()
     };
-    let look = || {
+    let worker = || {
         while let Some(bug) = next() {
             let result = search(bug, seeds);
             found.fetch_add(usize::from(result.is_some()), Ordering::Relaxed);
@@ -48,12 +48,12 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
     };
     thread::scope(|scope| {
         for _ in 0..threads {
-            scope.spawn(look);
+            scope.spawn(worker);
         }
     });
     let found = found.into_inner();
-    println!("{found} of {} planted bugs found", all.len());
-    if found == all.len() {
+    println!("{found} of {} planted bugs found", bugs.len());
+    if found == bugs.len() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

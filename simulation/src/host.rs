@@ -473,7 +473,7 @@ impl Host {
 
     /// Whether the transport accepts a host: a known one, or one that may have joined recently.
     pub(crate) fn speaks_with(&self, peer: HostId) -> bool {
-        let heard = |process: &Process| {
+        let highest_known_host = |process: &Process| {
             let views = process.node.views();
             let views = views.read().unwrap_or_else(PoisonError::into_inner);
             self.known
@@ -482,7 +482,8 @@ impl Host {
                 .chain(views.hosts.rows().map(|row| row.host))
                 .max()
         };
-        let may_be_new = |process: &Process| heard(process).max(Some(self.id)) < Some(peer);
+        let may_be_new =
+            |process: &Process| highest_known_host(process).max(Some(self.id)) < Some(peer);
         self.process
             .as_ref()
             .is_some_and(|process| process.peers.contains(&peer) || may_be_new(process))

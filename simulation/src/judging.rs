@@ -92,7 +92,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
         } else {
             shrink(steps.clone(), check)
         };
-        let short = if arguments.whole {
+        let shrunk_verdict = if arguments.whole {
             verdict.clone()
         } else {
             judge(&steps)
@@ -103,12 +103,15 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
             .shown
             .insert((check, steps.iter().map(|step| step.name()).collect()))
         {
-            let detail = short.findings.get(&check).map_or("", String::as_str);
+            let detail = shrunk_verdict
+                .findings
+                .get(&check)
+                .map_or("", String::as_str);
             println!(
                 "seed {seed} breaks rule {}, {check:?}: {detail}",
                 check.rule()
             );
-            let lines = short
+            let lines = shrunk_verdict
                 .lines
                 .iter()
                 .filter(|line| arguments.trace || arguments.whole || !line.starts_with(' '));
@@ -119,7 +122,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
             let stored = Stored {
                 comment,
                 steps,
-                actions: short.actions,
+                actions: shrunk_verdict.actions,
             };
             store(
                 &stored,
@@ -159,9 +162,9 @@ pub(crate) fn replay(arguments: &Arguments) -> ExitCode {
     bugs::switch(arguments.bug);
     let mut failed = 0;
     for path in &arguments.replay {
-        if let Err(why) = replay_file(path, arguments) {
+        if let Err(error) = replay_file(path, arguments) {
             failed += 1;
-            println!("{}: {why}", path.display());
+            println!("{}: {error}", path.display());
         }
     }
     println!(

@@ -136,13 +136,13 @@ fn main() -> ExitCode {
         bugs::switch(arguments.bug);
         return try_servers(seeds, &arguments);
     }
-    let usual = std::panic::take_hook();
+    let default_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         if simulation::is_panic_caught() {
             return;
         }
         eprintln!("seed {} panics; --seed with --trace shows how", SEED.get());
-        usual(panic);
+        default_hook(panic);
     }));
     match arguments.regressions.then(regressions) {
         None => run_seeds(arguments.all_seeds(), &arguments),
@@ -175,8 +175,8 @@ fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> 
                 return;
             };
             SEED.set(seed);
-            let holds = run_seed(seed, arguments, &tally);
-            is_over.fetch_or(!holds && !arguments.keep_going, Ordering::Relaxed);
+            let has_passed = run_seed(seed, arguments, &tally);
+            is_over.fetch_or(!has_passed && !arguments.keep_going, Ordering::Relaxed);
         }
     };
     thread::scope(|scope| {
@@ -186,10 +186,10 @@ fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> 
     });
     let Tally { done, failed, sum } = tally.into_inner().unwrap_or_else(PoisonError::into_inner);
     let seconds = started.elapsed().as_secs_f64();
-    let an_hour = 3_600.0 * done as f64 / seconds;
+    let seeds_per_hour = 3_600.0 * done as f64 / seconds;
     println!("{sum:?}");
     println!(
-        "{done} seeds, {failed} failed, {seconds:.1} s, {an_hour:.0} seeds/h on {threads} threads"
+        "{done} seeds, {failed} failed, {seconds:.1} s, {seeds_per_hour:.0} seeds/h on {threads} threads"
     );
     if failed == 0 {
         ExitCode::SUCCESS

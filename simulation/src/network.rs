@@ -156,16 +156,16 @@ impl Network {
     }
 
     fn delay(&mut self, now: Duration, direction: Direction) -> Duration {
-        let most = if self.prng.chance_per_mille(self.link_quality.slow) {
+        let max_delay = if self.prng.chance_per_mille(self.link_quality.slow) {
             self.link_quality.longest
         } else {
             LATENCY
         };
-        let clogged = self
+        let clog_delay = self
             .clogged
             .get(&direction)
             .map_or(Duration::ZERO, |until| until.saturating_sub(now));
-        let delay = clogged + SHORTEST + self.prng.up_to(most);
+        let delay = clog_delay + SHORTEST + self.prng.up_to(max_delay);
         match self.link_quality.order {
             Order::Free => delay,
             Order::Kept => {

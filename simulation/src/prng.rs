@@ -34,21 +34,21 @@ impl Prng {
         self.below(1_000) < permille
     }
 
-    /// A time in `least..most`.
-    pub(crate) fn between(&mut self, least: Duration, most: Duration) -> Duration {
-        let span = u64::try_from(most.saturating_sub(least).as_nanos()).unwrap_or(u64::MAX);
-        least + Duration::from_nanos(self.below(span))
+    /// A time in `min..max`.
+    pub(crate) fn between(&mut self, min: Duration, max: Duration) -> Duration {
+        let span = u64::try_from(max.saturating_sub(min).as_nanos()).unwrap_or(u64::MAX);
+        min + Duration::from_nanos(self.below(span))
     }
 
-    /// A time up to `most`, usually much shorter, evenly distributed over its orders of magnitude.
-    pub(crate) fn up_to(&mut self, most: Duration) -> Duration {
+    /// A time up to `max`, usually much shorter, evenly distributed over its orders of magnitude.
+    pub(crate) fn up_to(&mut self, max: Duration) -> Duration {
         let shift = self.below(10);
-        self.between(Duration::ZERO, most / (1 << shift))
+        self.between(Duration::ZERO, max / (1 << shift))
     }
 
-    pub(crate) fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
-        let at = self.below(from.len() as u64);
-        from.get(usize::try_from(at).unwrap_or(usize::MAX))
+    pub(crate) fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
+        let index = self.below(items.len() as u64);
+        items.get(usize::try_from(index).unwrap_or(usize::MAX))
     }
 
     pub(crate) fn bytes<const N: usize>(&mut self) -> [u8; N] {

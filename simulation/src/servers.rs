@@ -321,8 +321,8 @@ impl Site {
                     .extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
             if self.prng.chance_per_mille(5) {
-                let down = self.prng.up_to(Duration::from_secs(60));
-                self.kill_service(*host, context.now + down);
+                let downtime = self.prng.up_to(Duration::from_secs(60));
+                self.kill_service(*host, context.now + downtime);
             }
             if self.prng.chance_per_mille(4) {
                 let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
@@ -367,12 +367,12 @@ impl Site {
             return self.cut_power(host);
         }
         self.checks.work.kills += 1;
-        let mut before = self
+        let mut old_shell = self
             .shells
             .insert(host, Shell::default())
             .unwrap_or_default();
         if let Some(engine) = self.engines.get_mut(&host).filter(|engine| engine.is_up()) {
-            engine.late_grant = before.grant.take();
+            engine.late_grant = old_shell.grant.take();
         }
         // The next process may have another configuration.
         if let Some(seconds) = self.prng.pick(&[0, LEASE_SECONDS, LEASE_SECONDS, 30])
@@ -381,7 +381,10 @@ impl Site {
         {
             self.lease_seconds.insert(host, *seconds);
         }
-        for flight in before.into_flights().filter(|flight| !flight.is_transfer()) {
+        for flight in old_shell
+            .into_flights()
+            .filter(|flight| !flight.is_transfer())
+        {
             self.abandon(host, flight);
         }
     }

@@ -164,5 +164,5 @@ fn last_batch(bytes: &[u8]) -> usize {
     let mut blocks = bytes.chunks(BLOCK).enumerate();
     blocks
         .rfind(|(_, block)| block.starts_with(b"WBAT"))
-        .map_or(0, |(at, _)| at * BLOCK)
+        .map_or(0, |(index, _)| index * BLOCK)
 }

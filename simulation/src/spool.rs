@@ -93,23 +93,23 @@ impl SpoolThread {
             is_read |= matches!(order, SpoolOrder::LeaveBehind | SpoolOrder::Read { .. });
             !(is_read && matches!(order, SpoolOrder::Append(_)))
         };
-        let together = self
+        let group_len = self
             .queue
             .iter()
             .take(GROUP)
             .take_while(is_together)
             .count();
-        self.in_flight = Some(self.queue.drain(..together).collect());
+        self.in_flight = Some(self.queue.drain(..group_len).collect());
     }
 
     /// Completes the current work.
     pub(crate) fn finish(&mut self) -> Finished {
-        let mut told = Vec::new();
+        let mut reports = Vec::new();
         let mut durable = Vec::new();
         let mut refused = Vec::new();
         let (Some(keeper), Some(orders)) = (&mut self.keeper, self.in_flight.take()) else {
             return Finished {
-                told,
+                told: reports,
                 durable,
                 refused,
                 result: Ok(()),
@@ -120,7 +120,7 @@ impl SpoolThread {
             SpoolOrder::Taken(_) | SpoolOrder::LeaveBehind | SpoolOrder::Read { .. } => None,
         });
         let records: Vec<SpoolRecord> = records.collect();
-        let result = keeper.carry_out(orders, &mut |answer| told.push(answer));
+        let result = keeper.carry_out(orders, &mut |answer| reports.push(answer));
         // After an error there is no report. If there was space for only some records, these are
         // written.
         if result.is_ok() {
@@ -129,7 +129,7 @@ impl SpoolThread {
                 .partition(|record| record.sequence <= keeper.last());
         }
         Finished {
-            told,
+            told: reports,
             durable,
             refused,
             result,

@@ -45,10 +45,10 @@ fn the_seeds_that_failed_last_hold() {
 #[test]
 fn clusters_hold_through_faults_and_come_to_rest() {
     let reports: Vec<Report> = (1_000..1_020).map(hold).collect();
-    let sum = |of: fn(&Counters) -> u64| {
+    let sum = |counter: fn(&Counters) -> u64| {
         reports
             .iter()
-            .map(|report| of(&report.counters))
+            .map(|report| counter(&report.counters))
             .sum::<u64>()
     };
     // Without faults, the simulator would find nothing.

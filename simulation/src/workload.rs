@@ -160,7 +160,7 @@ impl Workload {
     }
 
     /// A new request of a user who has just read this version of the settings.
-    pub(crate) fn submission(&mut self, made: Duration, expected_version: u64) -> Submission {
+    pub(crate) fn submission(&mut self, made_at: Duration, expected_version: u64) -> Submission {
         let (number, by) = self.number();
         let source = self.source();
         let seconds = 1 + self.prng.below(MOST_BLOCK_SECONDS);
@@ -190,8 +190,8 @@ impl Workload {
                 source,
                 allow_seconds: Some(seconds),
             },
-            place => {
-                let list = if place == 8 {
+            draw => {
+                let list = if draw == 8 {
                     AddressList::Deny
                 } else {
                     AddressList::Allow
@@ -204,7 +204,7 @@ impl Workload {
             id: CommandId::new(self.prng.bytes()),
             by,
             body,
-            made,
+            made: made_at,
         }
     }
 
@@ -234,14 +234,14 @@ impl Workload {
     }
 
     /// A request of the administrator.
-    pub(crate) fn administer(&mut self, made: Duration, body: CommandBody) -> Submission {
+    pub(crate) fn administer(&mut self, made_at: Duration, body: CommandBody) -> Submission {
         let (number, by) = self.number();
         Submission {
             number,
             id: CommandId::new(self.prng.bytes()),
             by,
             body,
-            made,
+            made: made_at,
         }
     }
 
@@ -256,21 +256,21 @@ impl Workload {
 
     /// Several different addresses, usually few. Sometimes one of them cannot be blocked.
     fn batch(&mut self) -> Vec<BlockItem> {
-        let most = if self.prng.chance_per_mille(100) {
+        let max_count = if self.prng.chance_per_mille(100) {
             MAX_BATCH as u64
         } else {
             6
         };
-        let count = 1 + self.prng.below(most);
+        let count = 1 + self.prng.below(max_count);
         let first = self.prng.below(RANGE);
         let in_range =
-            |place: u64| IpAddr::from([203, 0, 113, u8::try_from(place).unwrap_or(u8::MAX)]);
+            |offset: u64| IpAddr::from([203, 0, 113, u8::try_from(offset).unwrap_or(u8::MAX)]);
         let mut sources: Vec<IpAddr> = (first..first + count).map(in_range).collect();
-        let place = usize::try_from(self.prng.below(count)).unwrap_or(0);
+        let offset = usize::try_from(self.prng.below(count)).unwrap_or(0);
         if self.prng.chance_per_mille(500)
-            && let Some(one) = sources.get_mut(place)
+            && let Some(replaced) = sources.get_mut(offset)
         {
-            *one = self.source();
+            *replaced = self.source();
         }
         let items = sources.into_iter().map(|source| {
             let seconds = Some(1 + self.prng.below(MOST_BLOCK_SECONDS));
@@ -331,7 +331,9 @@ impl Workload {
         let lost: Vec<Ticket> = self
             .asked
             .iter()
-            .filter(|(_, (asked, of, _))| (*asked, *of) == (host, process_id))
+            .filter(|(_, (asked_host, asked_process, _))| {
+                (*asked_host, *asked_process) == (host, process_id)
+            })
             .map(|(ticket, _)| *ticket)
             .collect();
         lost.into_iter()
@@ -407,12 +409,12 @@ impl Workload {
             proven: u32::try_from(self.prng.below(8)).unwrap_or(0),
             unproven: u32::try_from(self.prng.below(4)).unwrap_or(0),
         });
-        let most = if self.prng.chance_per_mille(LARGE_REPORTS) {
+        let max_deltas = if self.prng.chance_per_mille(LARGE_REPORTS) {
             self.deltas
         } else {
             SMALL_REPORT
         };
-        let markers = 1 + self.prng.below(most.saturating_sub(3));
+        let markers = 1 + self.prng.below(max_deltas.saturating_sub(3));
         let deltas = (0..markers).map(|_| marker).chain(counted).collect();
         AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })
     }

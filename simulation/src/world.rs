@@ -386,7 +386,7 @@ impl World {
         &mut self,
         id: HostId,
         process_id: ProcessId,
-        again: fn(HostId, ProcessId) -> Event,
+        make_event: fn(HostId, ProcessId) -> Event,
     ) -> bool {
         let Some(host) = self
             .hosts
@@ -395,19 +395,22 @@ impl World {
         else {
             return false;
         };
-        let stands = self.now < host.resumes_at;
-        if stands {
-            self.held.entry(id).or_default().push(again(id, process_id));
+        let is_paused = self.now < host.resumes_at;
+        if is_paused {
+            self.held
+                .entry(id)
+                .or_default()
+                .push(make_event(id, process_id));
         }
-        !stands
+        !is_paused
     }
 
     fn go_on(&mut self, id: HostId) {
-        let stands = self
+        let is_paused = self
             .hosts
             .get(&id)
             .is_some_and(|host| self.now < host.resumes_at);
-        if !stands {
+        if !is_paused {
             for event in self.held.remove(&id).unwrap_or_default() {
                 self.schedule(Duration::ZERO, event);
             }
@@ -472,8 +475,8 @@ impl World {
     }
 
     fn ask(&mut self, submission: Submission) {
-        let asked = self.host_for(&submission);
-        let up = asked.and_then(|id| {
+        let chosen_host = self.host_for(&submission);
+        let running_process = chosen_host.and_then(|id| {
             Some((
                 id,
                 self.hosts
@@ -482,7 +485,7 @@ impl World {
                     .process_id(),
             ))
         });
-        let Some((id, process_id)) = up else {
+        let Some((id, process_id)) = running_process else {
             return self.ask_again(submission);
         };
         self.checks.asked(&submission);
@@ -593,7 +596,7 @@ impl World {
     }
 
     /// Ends a process. Its clients notice that.
-    fn crash(&mut self, id: HostId, end: End, down: Duration) {
+    fn crash(&mut self, id: HostId, end: End, downtime: Duration) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else {
             return;
         };
@@ -614,7 +617,7 @@ impl World {
         for submission in self.workload.hung_up(id, process_id) {
             self.ask_again(submission);
         }
-        self.schedule(down, Event::Restart(id));
+        self.schedule(downtime, Event::Restart(id));
     }
 
     /// Drops all messages in transit between two hosts.

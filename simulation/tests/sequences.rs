@@ -88,9 +88,10 @@ fn an_exemption_is_counted_only_where_a_check_needs_it() {
         judge(&in_order(&["create", "stall_ceph"], 1)).exemptions,
         [].into()
     );
-    let mut all = (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).exemptions);
-    assert!(all.any(|items| {
-        items
+    let mut exemptions_by_seed =
+        (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).exemptions);
+    assert!(exemptions_by_seed.any(|exemptions| {
+        exemptions
             .get(&Exemption::HostAway)
             .is_some_and(|checks| checks.contains(&Check::StaysOff))
     }));
@@ -107,8 +108,8 @@ fn without_the_fence_of_ceph_a_former_host_writes_into_its_server() {
         "take_over",
         "heal",
     ];
-    let mut all = (1..20).map(|seed| in_order(&kinds, seed));
-    let steps = all.find(|steps| {
+    let mut sequences = (1..20).map(|seed| in_order(&kinds, seed));
+    let steps = sequences.find(|steps| {
         judge_without_fence(steps)
             .findings
             .contains_key(&Check::ForeignWrite)
@@ -129,8 +130,8 @@ fn without_fence_agents_a_fault_of_management_is_worse_than_plain_lxc() {
         "copy_now",
         "cut_management",
     ];
-    let mut all = (1..20).map(|seed| in_order(&kinds, seed));
-    let steps = all.find(|steps| {
+    let mut sequences = (1..20).map(|seed| in_order(&kinds, seed));
+    let steps = sequences.find(|steps| {
         judge_without_agents(steps)
             .findings
             .contains_key(&Check::WorseThanPlain)
@@ -151,8 +152,7 @@ fn hung_servers_fail_over_and_those_that_serve_stay() {
         "set_defaults",
         "copy_now",
     ];
-    let has =
-        |verdict: &Verdict, words: &str| verdict.lines.iter().any(|line| line.contains(words));
+    let has = |verdict: &Verdict, text: &str| verdict.lines.iter().any(|line| line.contains(text));
     let is_protected =
         |verdict: Verdict| has(&verdict, "Some(Automatic)") && has(&verdict, "replicate of");
     let mut all = (1..60).map(|seed| in_order(&set_up, seed));

@@ -42,9 +42,9 @@ fn compile_xdp(object: &Path) -> Result<(), String> {
     if output.status.success() {
         return Ok(());
     }
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     Err(format!(
         "no XDP program: clang fails: {}",
-        said.lines().next().unwrap_or_default()
+        stderr.lines().next().unwrap_or_default()
     ))
 }

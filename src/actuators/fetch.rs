@@ -257,15 +257,15 @@ impl Fetcher {
         Ok(())
     }
 
-    pub async fn fetch(&self, wanted: Wanted<'_>) -> Result<Fetched, FetchError> {
-        let fetching = timeout(wanted.within, self.follow(wanted)).await;
-        let reason = match fetching {
+    pub async fn fetch(&self, request: Wanted<'_>) -> Result<Fetched, FetchError> {
+        let result = timeout(request.within, self.follow(request)).await;
+        let reason = match result {
             Ok(Ok(fetched)) => return Ok(fetched),
             Ok(Err(reason)) => reason,
-            Err(_) => Reason::Late(wanted.within),
+            Err(_) => Reason::Late(request.within),
         };
         Err(FetchError {
-            url: shown(wanted.url),
+            url: shown(request.url),
             reason,
         })
     }
@@ -303,11 +303,11 @@ impl Fetcher {
         })
     }
 
-    async fn follow(&self, wanted: Wanted<'_>) -> Result<Fetched, Reason> {
-        let mut target = Target::parse(wanted.url).ok_or(Reason::NoUrl)?;
+    async fn follow(&self, request: Wanted<'_>) -> Result<Fetched, Reason> {
+        let mut target = Target::parse(request.url).ok_or(Reason::NoUrl)?;
         let addresses = self.resolve(&target).await?;
         for _ in 0..=MAX_REDIRECTS {
-            let response = self.ask(&target, &addresses, wanted.known).await?;
+            let response = self.ask(&target, &addresses, request.known).await?;
             let status = response.status();
             let location = if status.is_redirection() {
                 response.headers().get(header::LOCATION)
@@ -315,7 +315,7 @@ impl Fetcher {
                 None
             };
             if status == StatusCode::NOT_MODIFIED
-                && wanted
+                && request
                     .known
                     .is_some_and(|known| *known != Version::default())
             {
@@ -328,8 +328,8 @@ impl Fetcher {
             } else if status == StatusCode::OK {
                 let [etag, modified] = [header::ETAG, header::LAST_MODIFIED]
                     .map(|name| text(response.headers(), &name));
-                let packed = read(response, wanted.max_bytes).await?;
-                let bytes = unpack_on_blocking_thread(packed, wanted.max_bytes).await?;
+                let packed = read(response, request.max_bytes).await?;
+                let bytes = unpack_on_blocking_thread(packed, request.max_bytes).await?;
                 return Ok(Fetched::File {
                     bytes,
                     version: Version { etag, modified },
@@ -353,19 +353,24 @@ impl Fetcher {
 
     /// Resolves a server's name to the addresses from which files may be fetched.
     async fn resolve(&self, target: &Target) -> Result<Vec<IpAddr>, Reason> {
-        let found = crate::resolver::resolve(&target.host)
+        let resolved = crate::resolver::resolve(&target.host)
             .await
             .map_err(Reason::Name)?;
-        let mut inside = None;
+        let mut refusal = None;
         let mut usable = Vec::new();
-        for address in found {
+        for address in resolved {
             match self.special_use(address) {
-                Some(what) => inside = Some(Reason::Inside { address, what }),
+                Some(purpose) => {
+                    refusal = Some(Reason::Inside {
+                        address,
+                        what: purpose,
+                    })
+                }
                 None => usable.push(address),
             }
         }
-        match inside {
-            Some(inside) if usable.is_empty() => Err(inside),
+        match refusal {
+            Some(refusal) if usable.is_empty() => Err(refusal),
             _ if usable.is_empty() => Err(Reason::Name(std::io::ErrorKind::NotFound.into())),
             _ => Ok(usable),
         }
@@ -454,7 +459,7 @@ impl Fetcher {
             false if addresses.iter().all(|address| self.is_allowed(*address)) => None,
             false => return Err(Reason::InClear),
         };
-        let mut failed = Reason::NoUrl;
+        let mut last_error = Reason::NoUrl;
         for address in addresses {
             let address = SocketAddr::new(*address, target.port());
             let connecting = async {
@@ -468,13 +473,13 @@ impl Fetcher {
             };
             match timeout(CONNECT_TIME, connecting)
                 .await
-                .unwrap_or_else(|late| Err(late.into()))
+                .unwrap_or_else(|elapsed| Err(elapsed.into()))
             {
                 Ok(stream) => return Ok(stream),
-                Err(source) => failed = Reason::Connect { address, source },
+                Err(source) => last_error = Reason::Connect { address, source },
             }
         }
-        Err(failed)
+        Err(last_error)
     }
 
     /// A TLS configuration with the CA certificates that this machine trusts. They are read each
@@ -495,10 +500,10 @@ impl Fetcher {
             .clone()
             .map_or_else(|| crate::text_file::read_pem(path), Ok);
         let pem = pem.map_err(|error| refuse(error.to_string()))?;
-        let mut named =
+        let mut pinned =
             Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok));
-        roots.add_parsable_certificates(named.iter().cloned());
-        named.retain(|_| self.outside.ca.is_some() || self.authorities.is_some());
+        roots.add_parsable_certificates(pinned.iter().cloned());
+        pinned.retain(|_| self.outside.ca.is_some() || self.authorities.is_some());
         if roots.is_empty() {
             return Err(refuse("it holds no certificate".to_owned()));
         }
@@ -508,7 +513,10 @@ impl Fetcher {
         let authorities = authorities
             .build()
             .map_err(|error| refuse(error.to_string()))?;
-        let verifier = Arc::new(NamedOrSigned { named, authorities });
+        let verifier = Arc::new(NamedOrSigned {
+            named: pinned,
+            authorities,
+        });
         let versions =
             ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let versions = versions.map_err(|error| refuse(error.to_string()))?;
@@ -563,8 +571,10 @@ impl Target {
                 .map_or("", |(folder, _)| folder)
         };
         let next = match location {
-            whole if whole.contains("://") => Self::parse(whole)?,
-            place if place.starts_with("//") => Self::parse(&format!("{scheme}:{place}"))?,
+            absolute if absolute.contains("://") => Self::parse(absolute)?,
+            without_scheme if without_scheme.starts_with("//") => {
+                Self::parse(&format!("{scheme}:{without_scheme}"))?
+            }
             path if path.starts_with('/') => Self::parse(&format!("{scheme}://{authority}{path}"))?,
             name => Self::parse(&format!("{scheme}://{authority}{}/{name}", folder()))?,
         };
@@ -622,7 +632,7 @@ async fn unpack_on_blocking_thread(packed: Vec<u8>, max_bytes: usize) -> Result<
 
 /// Decompresses gzip. Other bytes are returned as they are.
 pub fn unpack(mut bytes: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
-    let most = u64::try_from(max_bytes)
+    let read_limit = u64::try_from(max_bytes)
         .unwrap_or(u64::MAX)
         .saturating_add(1);
     for _ in 0..MAX_PACKED {
@@ -631,7 +641,7 @@ pub fn unpack(mut bytes: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
         }
         let mut unpacked = Vec::new();
         MultiGzDecoder::new(bytes.as_slice())
-            .take(most)
+            .take(read_limit)
             .read_to_end(&mut unpacked)
             .map_err(Reason::Packed)?;
         if max_bytes < unpacked.len() {

@@ -74,8 +74,8 @@ pub const PROBE_LONGEST: Duration = Duration::from_secs(30);
 pub type SetName = &'static str;
 
 /// Decodes the name of one of the table's sets.
-fn set_name<'de, D: Deserializer<'de>>(from: D) -> Result<SetName, D::Error> {
-    let name = String::deserialize(from)?;
+fn set_name<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SetName, D::Error> {
+    let name = String::deserialize(deserializer)?;
     let known = script::definitions()
         .map(|(known, _)| known)
         .chain(script::counters())
@@ -132,15 +132,15 @@ impl fmt::Display for Enforcement {
                 } else {
                     write!(f, "enforcing on {}", DevicePorts(devices))?;
                 }
-                let between = if devices.is_empty() { ": " } else { "; " };
+                let separator = if devices.is_empty() { ": " } else { "; " };
                 if !missing.is_empty() {
-                    write!(f, "{between}no such device: {}", Names(missing))?;
+                    write!(f, "{separator}no such device: {}", Names(missing))?;
                 }
                 if !left_out.is_empty() {
-                    let between = if missing.is_empty() { between } else { "; " };
+                    let separator = if missing.is_empty() { separator } else { "; " };
                     write!(
                         f,
-                        "{between}not on {}: the kernel takes {MAX_DEVICES} devices",
+                        "{separator}not on {}: the kernel takes {MAX_DEVICES} devices",
                         Names(left_out)
                     )?;
                 }

@@ -92,7 +92,7 @@ pub struct StopSignals {
 impl StopSignals {
     /// Catches the signals from now on.
     pub fn listen(tokio: &Runtime) -> std::io::Result<Self> {
-        let _inside = tokio.enter();
+        let _runtime_guard = tokio.enter();
         Ok(Self {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,

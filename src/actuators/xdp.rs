@@ -127,8 +127,8 @@ impl fmt::Display for FastPathState {
             } => (devices, without_room),
         };
         f.write_str("fast path: ")?;
-        for (at, (device, attachment)) in devices.iter().enumerate() {
-            f.write_str(if at == 0 { "" } else { ", " })?;
+        for (index, (device, attachment)) in devices.iter().enumerate() {
+            f.write_str(if index == 0 { "" } else { ", " })?;
             match attachment {
                 Attachment::Native => write!(f, "native on {device}")?,
                 Attachment::Generic => write!(f, "generic on {device}")?,
@@ -249,10 +249,10 @@ impl FastPath {
 
     /// Packets of one family that were dropped since the program was loaded: for a reason, or
     /// (`None`) by denied networks.
-    pub fn dropped(&self, of: IpAddr, reason: Option<Reason>) -> Dropped {
+    pub fn dropped(&self, family_address: IpAddr, reason: Option<Reason>) -> Dropped {
         match &self.state {
             State::Off | State::Unavailable(_) => Dropped::default(),
-            State::Loaded(program) => program.dropped(of, reason).unwrap_or_default(),
+            State::Loaded(program) => program.dropped(family_address, reason).unwrap_or_default(),
         }
     }
 

@@ -315,17 +315,17 @@ fn traffic(arguments: &Traffic) -> anyhow::Result<()> {
 }
 
 fn events(text: &str) -> Result<u16, String> {
-    let wrong = || format!("not a number from 1 to {MAX_BATCH}");
+    let error_text = || format!("not a number from 1 to {MAX_BATCH}");
     text.parse()
         .ok()
         .filter(|events| (1..=MAX_BATCH).contains(&usize::from(*events)))
-        .ok_or_else(wrong)
+        .ok_or_else(error_text)
 }
 
 fn seconds(text: &str) -> Result<f64, String> {
-    let wrong = || "not a number from 0.1 to 3600".to_owned();
+    let error_text = || "not a number from 0.1 to 3600".to_owned();
     text.parse()
         .ok()
         .filter(|seconds| (0.1..=3_600.0).contains(seconds))
-        .ok_or_else(wrong)
+        .ok_or_else(error_text)
 }

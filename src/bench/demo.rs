@@ -83,9 +83,9 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     let stop = Stop::new();
     stop.follow_signals().context("watch for signals")?;
     let folder = Folder::make()?;
-    let ended = play(arguments, &folder.0, &stop);
+    let result = play(arguments, &folder.0, &stop);
     stop.end();
-    ended.map_err(Failure::Failed)
+    result.map_err(Failure::Failed)
 }
 
 fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()> {
@@ -120,30 +120,39 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
         "                   (good for one sign-in; `{}` prints another)",
         hosts.password_command()
     );
-    let made = servers
+    let ready_servers = servers
         .as_ref()
         .map(|servers| servers.make(&hosts).map(|()| servers));
-    let made = match made {
+    let ready_servers = match ready_servers {
         Some(Err(error)) if arguments.template == STAND_IN => {
             println!(
                 "left out: calls and the death of a host, which need virtual servers: {error:#}"
             );
             None
         }
-        made => made.transpose()?,
+        ready_servers => ready_servers.transpose()?,
     };
     let traffic = Traffic::start(
         &topology,
-        if made.is_some() { &CUSTOMERS } else { &[] },
+        if ready_servers.is_some() {
+            &CUSTOMERS
+        } else {
+            &[]
+        },
         stop,
     )?;
-    watch(arguments, &mut hosts, made.zip(Some(&traffic)), stop)?;
+    watch(
+        arguments,
+        &mut hosts,
+        ready_servers.zip(Some(&traffic)),
+        stop,
+    )?;
     stop.end();
     traffic.end();
     hosts.show_kernel(&topology);
-    let left = hosts.stop();
+    let stop_result = hosts.stop();
     drop(relay);
-    left
+    stop_result
 }
 
 /// Prints the progress until a signal or the time limit ends the demo.
@@ -159,7 +168,7 @@ fn watch(
         println!("Ctrl-C ends the demo.");
     }
     let mut outage = Outage::after(Duration::from_secs(arguments.outage_after));
-    let mut last = Vec::new();
+    let mut last_lines = Vec::new();
     let mut bad_call = None;
     while !stop.wait(REPORT_EVERY) && limit.is_none_or(|limit| started.elapsed() < limit) {
         hosts.report_ended()?;
@@ -170,10 +179,10 @@ fn watch(
             lines.extend(bad_call.clone());
             lines.extend(outage.advance(hosts, servers, traffic)?);
         }
-        for line in lines.iter().filter(|line| !last.contains(*line)) {
+        for line in lines.iter().filter(|line| !last_lines.contains(*line)) {
             println!("{:>4} s  {line}", started.elapsed().as_secs());
         }
-        last = lines;
+        last_lines = lines;
     }
     Ok(())
 }

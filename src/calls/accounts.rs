@@ -140,11 +140,11 @@ impl Accounts {
                 .filter(|attempts| attempts.is_unknown_source)
                 .count()
         };
-        let of_address = self.at(signal.hop.peer.ip());
+        let attempts_of_address = self.at(signal.hop.peer.ip());
         self.attempts.len() < MAX_ATTEMPTS
-            && of_address < MAX_ATTEMPTS / 4
+            && attempts_of_address < MAX_ATTEMPTS / 4
             && (!signal.is_unknown_source
-                || (of_address <= MAX_PER_UNKNOWN_SOURCE
+                || (attempts_of_address <= MAX_PER_UNKNOWN_SOURCE
                     && unknown_sources() < MAX_OF_UNKNOWN_SOURCES))
     }
 

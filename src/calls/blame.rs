@@ -67,7 +67,7 @@ fn finding(call: &Call, code: Code, leg: usize, span: Span) -> CallFinding {
 /// Finds why a listener heard nothing in one direction. Causes are checked in order, since each
 /// explains those that follow it.
 fn silence(call: &Call) -> Option<Verdict> {
-    let first = |state, direction: fn(&Leg) -> &Timeline| {
+    let first_fault = |state, direction: fn(&Leg) -> &Timeline| {
         call.answered()
             .find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))
     };
@@ -85,7 +85,8 @@ fn silence(call: &Call) -> Option<Verdict> {
         call.answered()
             .filter(move |(other, leg)| *other != index && lasts(leg))
     };
-    if let Some((index, leg, span)) = first(State::Misdirected, |leg| &leg.leg_audio.leaving) {
+    if let Some((index, leg, span)) = first_fault(State::Misdirected, |leg| &leg.leg_audio.leaving)
+    {
         let [sent_to, comes_from] =
             [0, 1].map(|end| Some(leg.leg_audio.misdirected?.get(end)?.to_string()));
         return Some((
@@ -97,7 +98,7 @@ fn silence(call: &Call) -> Option<Verdict> {
             },
         ));
     }
-    if let Some((index, leg, span)) = first(State::Missing, |leg| &leg.leg_audio.arriving) {
+    if let Some((index, leg, span)) = first_fault(State::Missing, |leg| &leg.leg_audio.arriving) {
         let is_silent = |other: &Leg| {
             other
                 .leg_audio
@@ -105,20 +106,20 @@ fn silence(call: &Call) -> Option<Verdict> {
                 .fault(&State::Missing)
                 .is_some_and(|stretch| overlaps(stretch.span, span))
         };
-        let is_all = others(index, span).any(|(_, other)| is_silent(other))
+        let is_silent_everywhere = others(index, span).any(|(_, other)| is_silent(other))
             || (leg.leg_audio.leaving.packets + leg.leg_audio.arriving.packets == 0
                 && others(index, span).count() == 0);
-        let (blame, code) = if is_all {
+        let (blame, code) = if is_silent_everywhere {
             (Blame::Unknown, Code::NoAudio)
         } else {
             (side(call, leg), Code::PeerSilent)
         };
         return Some((blame, finding(call, code, index, span)));
     }
-    if let Some((index, leg, span)) = first(State::Unheard, |leg| &leg.leg_audio.leaving) {
+    if let Some((index, leg, span)) = first_fault(State::Unheard, |leg| &leg.leg_audio.leaving) {
         return Some((side(call, leg), finding(call, Code::Unheard, index, span)));
     }
-    let (index, _, span) = first(State::Missing, |leg| &leg.leg_audio.leaving)?;
+    let (index, _, span) = first_fault(State::Missing, |leg| &leg.leg_audio.leaving)?;
     let has_source = others(index, span).next().is_some();
     let (blame, code) = if has_source {
         (Blame::Server, Code::ServerSilent)
@@ -129,20 +130,23 @@ fn silence(call: &Call) -> Option<Verdict> {
 }
 
 fn impairment(call: &Call) -> Option<Verdict> {
-    let trip = call.round_trip_ms();
+    let round_trip_ms = call.round_trip_ms();
     let directions = call.answered().flat_map(|(index, leg)| {
         leg.leg_audio
             .directions()
             .map(|direction| (index, leg, direction))
     });
     let bad = Vec::from_iter(directions.filter(|(.., (timeline, _))| {
-        timeline.packets >= MIN_PACKETS && timeline.grade.is_bad(timeline.worst_degradation(), trip)
+        timeline.packets >= MIN_PACKETS
+            && timeline
+                .grade
+                .is_bad(timeline.worst_degradation(), round_trip_ms)
     }));
-    let harmed = bad.iter().filter(|(.., (timeline, _))| {
-        cost_of_delay(trip) < timeline.grade.cost(timeline.worst_degradation())
+    let degraded = bad.iter().filter(|(.., (timeline, _))| {
+        cost_of_delay(round_trip_ms) < timeline.grade.cost(timeline.worst_degradation())
     });
     let traces = Vec::from_iter(
-        harmed.map(|(index, leg, (_, is_inbound))| trace(call, *index, leg, *is_inbound)),
+        degraded.map(|(index, leg, (_, is_inbound))| trace(call, *index, leg, *is_inbound)),
     );
     let worst = |origin| {
         let of_origin = traces.iter().filter(|trace| trace.origin == origin);
@@ -153,7 +157,7 @@ fn impairment(call: &Call) -> Option<Verdict> {
                 .total_cmp(&other.worst.degradation.percent())
         })
     };
-    let inside = worst(Origin::InTheSystem).map(|trace| in_the_system(call, trace));
+    let system_verdict = worst(Origin::InTheSystem).map(|trace| in_the_system(call, trace));
     // Resource pressure is common on a busy host, but these two findings are evidence by
     // themselves.
     let is_proven = |(_, found): &Verdict| {
@@ -168,19 +172,19 @@ fn impairment(call: &Call) -> Option<Verdict> {
             finding_with_stats(call, Code::LostOnTheWay, trace),
         )
     };
-    (inside.clone().filter(is_proven))
+    (system_verdict.clone().filter(is_proven))
         .or_else(|| worst(Origin::BeforeArrival).map(|trace| before_arrival(call, trace, &traces)))
-        .or(inside)
+        .or(system_verdict)
         .or_else(|| worst(Origin::OnTheWayOut).map(on_the_way))
         .or_else(|| if bad.is_empty() { None } else { delayed(call) })
 }
 
 fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
-    let left = leg.leg_audio.leaving.worst;
+    let leaving = leg.leg_audio.leaving.worst;
     let reported = leg.leg_audio.leaving.worst_reported;
-    let source = left
+    let source = leaving
         .source
-        .filter(|(_, arrived)| explains(*arrived, left.degradation));
+        .filter(|(_, arrived)| explains(*arrived, leaving.degradation));
     let (origin, (index, leg), worst) =
         match source.and_then(|(index, _)| Some((index, call.legs.get(index)?))) {
             _ if is_inbound => (
@@ -188,7 +192,7 @@ fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Tr
                 (index, leg),
                 leg.leg_audio.arriving.worst,
             ),
-            _ if 2.0 * left.degradation.percent() + ON_THE_WAY_PERCENT
+            _ if 2.0 * leaving.degradation.percent() + ON_THE_WAY_PERCENT
                 <= reported.degradation.percent() =>
             {
                 (Origin::OnTheWayOut, (index, leg), reported)
@@ -198,7 +202,7 @@ fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Tr
                 source,
                 source.1.leg_audio.arriving.worst,
             ),
-            None => (Origin::InTheSystem, (index, leg), left),
+            None => (Origin::InTheSystem, (index, leg), leaving),
         };
     Trace {
         origin,
@@ -230,8 +234,8 @@ fn finding_with_stats(
     }
 }
 
-fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict {
-    let has_rival = all
+fn before_arrival(call: &Call, worst: &Trace<'_>, traces: &[Trace<'_>]) -> Verdict {
+    let has_rival = traces
         .iter()
         .filter(|other| other.origin == Origin::BeforeArrival)
         .any(|other| {
@@ -280,19 +284,19 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
 
 /// Blames the side that accounts for two thirds of the round trip.
 fn delayed(call: &Call) -> Option<Verdict> {
-    let trip = call.round_trip_ms();
-    let of = |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms();
-    let (index, leg) = call
-        .answered()
-        .max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
+    let round_trip_ms = call.round_trip_ms();
+    let leg_round_trip_ms = |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms();
+    let (index, leg) = call.answered().max_by(|(_, one), (_, other)| {
+        leg_round_trip_ms(one).total_cmp(&leg_round_trip_ms(other))
+    })?;
     let found = CallFinding {
         code: Code::Delayed,
         leg: index,
-        round_trip_ms: Some(trip.round()),
+        round_trip_ms: Some(round_trip_ms.round()),
         ..CallFinding::default()
     };
     Some((
-        if 2.0 * trip <= 3.0 * of(leg) {
+        if 2.0 * round_trip_ms <= 3.0 * leg_round_trip_ms(leg) {
             side(call, leg)
         } else {
             Blame::Unknown
@@ -303,21 +307,21 @@ fn delayed(call: &Call) -> Option<Verdict> {
 
 /// Whether the degradation of arriving audio explains that of leaving audio. A system that
 /// renumbers packets turns their loss into jitter.
-fn explains(arrived: Degradation, left: Degradation) -> bool {
-    left.missed_percent() <= 1.5 * arrived.missed_percent() + 1.0
-        && left.jitter_ms <= 1.5 * arrived.jitter_ms + 0.6 * arrived.missed_percent() + 8.0
+fn explains(arrived: Degradation, leaving: Degradation) -> bool {
+    leaving.missed_percent() <= 1.5 * arrived.missed_percent() + 1.0
+        && leaving.jitter_ms <= 1.5 * arrived.jitter_ms + 0.6 * arrived.missed_percent() + 8.0
 }
 
 fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
     let pressure = call.pressure?;
     let millis = call.active.since(call.began).as_millis() as u64;
-    let time = |micros: u64, percent| {
-        Some(micros / 1_000).filter(|candidate| millis * percent < candidate * 100)
+    let significant_millis = |micros: u64, percent| {
+        Some(micros / 1_000).filter(|strained_millis| millis * percent < strained_millis * 100)
     };
     let causes = [
         (
             ServerStrain::Throttling,
-            time(pressure.throttled, THROTTLED_PERCENT),
+            significant_millis(pressure.throttled, THROTTLED_PERCENT),
         ),
         (
             ServerStrain::FullBuffers,
@@ -325,12 +329,15 @@ fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
         ),
         (
             ServerStrain::MemoryPressure,
-            time(pressure.memory_pressure, WAITING_PERCENT),
+            significant_millis(pressure.memory_pressure, WAITING_PERCENT),
         ),
-        (ServerStrain::Steal, time(pressure.steal, WAITING_PERCENT)),
+        (
+            ServerStrain::Steal,
+            significant_millis(pressure.steal, WAITING_PERCENT),
+        ),
         (
             ServerStrain::CpuPressure,
-            time(pressure.cpu_pressure, WAITING_PERCENT),
+            significant_millis(pressure.cpu_pressure, WAITING_PERCENT),
         ),
     ];
     causes

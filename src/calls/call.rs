@@ -87,13 +87,14 @@ impl Call {
             .skip(1)
             .any(|leg| leg.ended.is_none() && leg.answered.is_some());
         // The phones of a group are all shown the same caller.
-        let is_alike = self
+        let has_same_caller_id = self
             .legs
             .iter()
             .skip(1)
             .all(|leg| leg.ended.is_some() || leg.caller() == invite.from);
-        let is_fresh =
-            first.answered.is_none() && is_alike && invite.hop.at.since(self.active) < PASSED_ON;
+        let is_fresh = first.answered.is_none()
+            && has_same_caller_id
+            && invite.hop.at.since(self.active) < PASSED_ON;
         let has_caller = is_same_number(&self.from, &invite.from);
         let has_callee = is_same_number(&self.to, &invite.to) || self.to == account;
         let fits = !is_bridged && (has_caller || is_fresh || (has_callee && !is_passed_on));
@@ -168,9 +169,10 @@ impl Call {
             return false;
         };
         let shares_audio = |leg: &Leg| {
-            leg.leg_audio.streams.iter().any(|one| {
+            leg.leg_audio.streams.iter().any(|leg_stream| {
                 first.leg_audio.streams.iter().any(|stream| {
-                    stream.id.ssrc == one.id.ssrc && stream.is_inbound != one.is_inbound
+                    stream.id.ssrc == leg_stream.id.ssrc
+                        && stream.is_inbound != leg_stream.is_inbound
                 })
             })
         };
@@ -198,10 +200,11 @@ impl Call {
         let trips = self
             .answered()
             .map(|(_, leg)| leg.leg_audio.reports.lasting_trip_ms());
-        let (longest, next) = trips.fold((0.0, 0.0), |(longest, next): (f64, f64), trip| {
-            (longest.max(trip), next.max(longest.min(trip)))
-        });
-        longest + next
+        let (longest, second_longest) =
+            trips.fold((0.0, 0.0), |(longest, second_longest): (f64, f64), trip| {
+                (longest.max(trip), second_longest.max(longest.min(trip)))
+            });
+        longest + second_longest
     }
 
     /// The MOS of the worst stretch of any direction.
@@ -289,14 +292,14 @@ impl Call {
         let values = |value: fn(&AudioStream) -> Option<f64>| {
             let streams = || legs.iter().flat_map(|leg| &leg.streams);
             // A few packets before a change of the source say nothing about the call.
-            let enough = streams()
+            let min_packets = streams()
                 .map(|stream| stream.packets)
                 .max()
                 .unwrap_or(0)
                 .min(100)
                 / 4;
             streams()
-                .filter(move |stream| enough <= stream.packets)
+                .filter(move |stream| min_packets <= stream.packets)
                 .filter_map(value)
         };
         let (blame, finding) = blame::find(self).unzip();
@@ -375,10 +378,10 @@ fn trunk(leg: &Leg) -> String {
 }
 
 fn is_same_number(one: &str, other: &str) -> bool {
-    let same = one
+    let common_digits = one
         .bytes()
         .rev()
         .zip(other.bytes().rev())
         .take_while(|(a, b)| a == b && a.is_ascii_digit());
-    (one == other && !one.is_empty()) || same.count() >= SAME_DIGITS
+    (one == other && !one.is_empty()) || common_digits.count() >= SAME_DIGITS
 }

@@ -118,7 +118,7 @@ impl CapturedCalls {
         }
     }
 
-    fn read(&mut self, next: Timestamp) -> Vec<CallRecord> {
+    fn read(&mut self, next_packet_at: Timestamp) -> Vec<CallRecord> {
         let streams = self
             .counters
             .iter()
@@ -141,12 +141,13 @@ impl CapturedCalls {
             ledger.record_audio(&audio, &[*address], now);
         }
         mark_bad_uplink(self.systems.values_mut().map(|(_, ledger)| ledger));
-        self.counters
-            .retain(|_, counter| micros(next).abs_diff(counter.counts.last) < IDLE_MICROS);
-        self.read_at = next;
+        self.counters.retain(|_, counter| {
+            micros(next_packet_at).abs_diff(counter.counts.last) < IDLE_MICROS
+        });
+        self.read_at = next_packet_at;
         self.systems
             .values_mut()
-            .flat_map(|(_, ledger)| ledger.pending_records(next).ended)
+            .flat_map(|(_, ledger)| ledger.pending_records(next_packet_at).ended)
             .collect()
     }
 

@@ -80,18 +80,23 @@ impl Store {
         Held {
             after: Kind::Summaries
                 .horizon(retention, now)
-                .max(files.map_or(0, |other_files| other_files.losses.calls_until)),
+                .max(files.map_or(0, |files| files.losses.calls_until)),
             segments: files.into_iter().flat_map(Files::summaries).collect(),
         }
     }
 
-    /// The parts that another store lacks, newest first, up to `room` bytes. An index is sent after
-    /// its blocks, so that it never refers to missing data.
-    pub fn parts(&self, folder: &Folder, held: &Held, room: &mut usize) -> io::Result<Vec<Part>> {
+    /// The parts that another store lacks, newest first, up to `bytes_left` bytes. An index is sent
+    /// after its blocks, so that it never refers to missing data.
+    pub fn parts(
+        &self,
+        folder: &Folder,
+        held: &Held,
+        bytes_left: &mut usize,
+    ) -> io::Result<Vec<Part>> {
         let Some(files) = self.folders.get(folder) else {
             return Ok(Vec::new());
         };
-        let theirs = BTreeMap::from_iter(held.segments.iter().copied());
+        let their_lengths = BTreeMap::from_iter(held.segments.iter().copied());
         let mut parts = Vec::new();
         for (start, _) in files
             .spans(Kind::Summaries)
@@ -108,17 +113,17 @@ impl Store {
                 .into_iter()
                 .zip([true, false])
                 .zip(lengths);
-            for (((path, is_index), candidate), offset) in segment_files
-                .zip(theirs.get(&start).copied().unwrap_or_default())
+            for (((path, is_index), length), offset) in segment_files
+                .zip(their_lengths.get(&start).copied().unwrap_or_default())
                 .rev()
             {
-                if offset < candidate && *room != 0 {
+                if offset < length && *bytes_left != 0 {
                     let mut file = File::open(path)?;
                     let mut bytes = Vec::new();
                     file.seek(SeekFrom::Start(offset))?;
-                    file.take((candidate - offset).min(*room as u64))
+                    file.take((length - offset).min(*bytes_left as u64))
                         .read_to_end(&mut bytes)?;
-                    *room -= bytes.len();
+                    *bytes_left -= bytes.len();
                     if !bytes.is_empty() {
                         parts.push(Part {
                             place: (start, is_index, offset),
@@ -141,11 +146,11 @@ impl Store {
             let files = self.files(folder);
             let [index, blocks] = files.paths(Kind::Summaries, *start);
             let segment = files.segments.entry((Kind::Summaries, *start)).or_default();
-            let [of_index, of_blocks] = &mut segment.lengths;
+            let [index_length, blocks_length] = &mut segment.lengths;
             let (path, length) = if *is_index {
-                (index, of_index)
+                (index, index_length)
             } else {
-                (blocks, of_blocks)
+                (blocks, blocks_length)
             };
             if length == offset && !segment.is_open {
                 create(&path, OpenOptions::new().write(true))?.write_all_at(bytes, *offset)?;
@@ -220,8 +225,8 @@ impl Store {
             now,
         )?;
         self.change_gaps(folder, |gaps| {
-            for lack in gaps.iter_mut().filter(|lack| is_due(lack)) {
-                lack.open_since = 0;
+            for gap in gaps.iter_mut().filter(|gap| is_due(gap)) {
+                gap.open_since = 0;
             }
         })
     }

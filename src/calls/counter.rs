@@ -58,27 +58,28 @@ impl Counter {
     pub(crate) fn count(&mut self, header: &Header, now: u64) {
         self.count_sequence(header.sequence, now);
         let counts = &mut self.counts;
-        let kind = header.payload_type;
-        let is_noise = kind == COMFORT_NOISE || (kind == G729 && header.payload_bytes % 10 == 2);
+        let payload_type = header.payload_type;
+        let is_noise = payload_type == COMFORT_NOISE
+            || (payload_type == G729 && header.payload_bytes % 10 == 2);
         counts.last = now;
         counts.sequence = Some(self.sequence);
         if self.stamp.is_some()
-            && kind >= FIRST_DYNAMIC
-            && kind != counts.payload_type
+            && payload_type >= FIRST_DYNAMIC
+            && payload_type != counts.payload_type
             && [4, 8, 14, 20].contains(&header.payload_bytes)
         {
             return;
         }
-        let before = self.stamp.replace((header.stamp, now));
+        let previous = self.stamp.replace((header.stamp, now));
         if !is_noise
-            && kind != counts.payload_type
-            && kind.max(counts.payload_type) >= FIRST_DYNAMIC
+            && payload_type != counts.payload_type
+            && payload_type.max(counts.payload_type) >= FIRST_DYNAMIC
         {
             for timing in counts.timings.iter_mut() {
                 timing.most_jitter = 0;
             }
             self.running = Default::default();
-        } else if let Some((stamp, at)) = before {
+        } else if let Some((stamp, at)) = previous {
             let is_regular = !(header.has_marker || is_noise || counts.is_in_silence);
             let ticks = i64::from(header.stamp.wrapping_sub(stamp).cast_signed());
             let timings = counts
@@ -86,7 +87,7 @@ impl Counter {
                 .iter_mut()
                 .zip(&mut self.running)
                 .zip(CLOCK_RATES);
-            for ((timing, running), rate) in timings.take(if kind < FIRST_DYNAMIC {
+            for ((timing, running), rate) in timings.take(if payload_type < FIRST_DYNAMIC {
                 1
             } else {
                 CLOCK_RATES.len()
@@ -102,7 +103,7 @@ impl Counter {
         counts.payload_type = if counts.is_in_silence {
             counts.payload_type
         } else {
-            kind
+            payload_type
         };
     }
 
@@ -134,19 +135,19 @@ impl Counter {
 
 fn count_timing(timing: &mut Timing, running: &mut RunningTiming, change: i64, is_regular: bool) {
     let (jitter, delay) = running;
-    let size = change.unsigned_abs().min(MAX_CHANGE_MICROS) as u32;
-    *jitter = *jitter - (*jitter + 8) / 16 + size;
+    let magnitude = change.unsigned_abs().min(MAX_CHANGE_MICROS) as u32;
+    *jitter = *jitter - (*jitter + 8) / 16 + magnitude;
     if !is_regular {
         return *delay = 0;
     }
     timing.most_jitter = timing.most_jitter.max(*jitter);
-    timing.variation += u64::from(size.min(MAX_VARIATION_MICROS));
-    if size < STEADY_MICROS {
+    timing.variation += u64::from(magnitude.min(MAX_VARIATION_MICROS));
+    if magnitude < STEADY_MICROS {
         *delay /= 2;
     } else if change > 0 {
-        *delay = delay.saturating_add(size);
+        *delay = delay.saturating_add(magnitude);
     } else {
         timing.late = timing.late.saturating_add((*delay > BUFFER_MICROS).into());
-        *delay = delay.saturating_sub(size);
+        *delay = delay.saturating_sub(magnitude);
     }
 }

@@ -45,11 +45,11 @@ pub(crate) fn of_call(call: &CallRecord) -> String {
         (CallState::Completed, None) => "Too little audio was counted, so the quality is unknown.",
         _ => "",
     };
-    let told = Vec::from_iter(failure.into_iter().chain(audio));
-    if told.is_empty() {
+    let sentences = Vec::from_iter(failure.into_iter().chain(audio));
+    if sentences.is_empty() {
         plain.to_owned()
     } else {
-        told.join(" ")
+        sentences.join(" ")
     }
 }
 
@@ -156,7 +156,7 @@ fn peer(leg: &CallLeg) -> String {
     }
 }
 
-fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
+fn of_audio(finding: &CallFinding, leg: &CallLeg) -> String {
     let CallFinding {
         code,
         loss_percent,
@@ -164,11 +164,11 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
         cause,
         amount,
         ..
-    } = found;
+    } = finding;
     let peer = peer(leg);
     let numbers = format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter");
-    let [from, until] = [found.from_second, found.until_second]
-        .map(|until_second| format!("{}:{:02}", until_second / 60, until_second % 60));
+    let [from, until] = [finding.from_second, finding.until_second]
+        .map(|seconds| format!("{}:{:02}", seconds / 60, seconds % 60));
     let when = format!("from {from} to {until}");
     let side = match (&leg.side, leg.side_is_guess) {
         (PeerSide::Phone, _) => "The phone's network",
@@ -230,8 +230,8 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
         Code::Misdirected => format!(
             "{side}: one-way audio {when}, as audio for {peer} goes to {}, but comes from {}; look at NAT, SIP ALG \
              and symmetric RTP.",
-            found.sent_to.as_deref().unwrap_or_default(),
-            found.comes_from.as_deref().unwrap_or_default()
+            finding.sent_to.as_deref().unwrap_or_default(),
+            finding.comes_from.as_deref().unwrap_or_default()
         ),
         Code::Unheard => {
             format!(
@@ -240,7 +240,7 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
         }
         Code::Delayed => format!(
             "People talk over each other: the round trip took {} ms, of which {} ms were to {peer}.",
-            found.round_trip_ms.unwrap_or(0.0),
+            finding.round_trip_ms.unwrap_or(0.0),
             leg.round_trip_ms.unwrap_or(0.0).round()
         ),
         Code::Other(_) => String::new(),

@@ -104,18 +104,26 @@ pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord 
     let lasted = Timestamp::parse(&call.at.0)
         .zip(until)
         .map_or(0, |(began, until)| second(began, until));
-    let seen = call
+    let last_seen_second = call
         .legs
         .iter()
         .flat_map(|leg| &leg.timeline)
         .map(|stretch| stretch.until_second)
         .max();
-    let further = lasted.saturating_sub(seen.unwrap_or(call.seconds));
+    let extra_seconds = lasted.saturating_sub(last_seen_second.unwrap_or(call.seconds));
     for leg in call.legs.iter_mut().filter(|leg| !leg.ended) {
-        leg.seconds += if leg.status.is_some() { further } else { 0 };
+        leg.seconds += if leg.status.is_some() {
+            extra_seconds
+        } else {
+            0
+        };
         leg.outcome = Some(LegOutcome::Cut);
     }
-    call.seconds += if call.status.is_some() { further } else { 0 };
+    call.seconds += if call.status.is_some() {
+        extra_seconds
+    } else {
+        0
+    };
     call.state = CallState::Dropped;
     call.failure = Some(CallFailure {
         code: Code::Cut,

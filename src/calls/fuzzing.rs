@@ -12,16 +12,16 @@ pub fn packets(bytes: &[u8]) -> Vec<CallRecord> {
     let mut capture = CapturedCalls::default();
     let mut calls = Vec::new();
     let mut now = 1 << 50;
-    for (&[way, delay], packet) in bytes
+    for (&[direction, delay], packet) in bytes
         .split(|byte| *byte == 0xfe)
         .filter_map(<[u8]>::split_first_chunk)
     {
-        let end = |host: u8| ([10, 0, 0, host & 3], 4_000 + u16::from(way >> 4 & 3)).into();
+        let end = |host: u8| ([10, 0, 0, host & 3], 4_000 + u16::from(direction >> 4 & 3)).into();
         now += u64::from(delay).pow(4);
         let hop = Hop {
             at: from_micros(now),
-            system: end(way),
-            peer: end(way >> 2),
+            system: end(direction),
+            peer: end(direction >> 2),
             is_sent: false,
             transport: Transport::Udp,
         };

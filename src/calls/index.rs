@@ -96,7 +96,7 @@ fn arriving_mos(leg: &CallLeg) -> Option<f64> {
 
 /// The index keys of a call. A preliminary record gets only keys that the final record will have
 /// too, and counts in no statistic.
-pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
+pub(crate) fn keys_of_call(call: &CallRecord, is_final: bool) -> String {
     let mut keys = BTreeSet::from([format!("n{}", call.from), format!("n{}", call.to)]);
     keys.extend(
         call.legs
@@ -112,7 +112,7 @@ pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
             .filter(|number| !number.is_empty())
             .map(|number| format!("n{number}")),
     );
-    if is_last {
+    if is_final {
         if failure::is_failed(call) {
             keys.insert("f".to_owned());
         }
@@ -262,7 +262,7 @@ impl<'a> Wanted<'a> {
                 .filter_map(move |key| key.strip_prefix(letter))
         };
         // A phone that has not rung is found although another one has answered.
-        let is_asked = |candidate: &str| {
+        let is_searched_for = |candidate: &str| {
             account.as_deref() == Some(candidate)
                 || self
                     .number
@@ -272,7 +272,7 @@ impl<'a> Wanted<'a> {
         let fits = before.as_deref().is_none_or(|before| id < before)
             && *since_micros <= time_of(id)?
             && call.as_deref().is_none_or(|call| call == id || keys.split('\t').any(|key| Some(key) == self.dialog.as_deref()))
-            && (!failed || values('f').next().is_some() || values('x').any(is_asked))
+            && (!failed || values('f').next().is_some() || values('x').any(is_searched_for))
             && (!bad || values('b').next().is_some())
             && self.number.as_deref().is_none_or(|number| values('n').chain(values('x')).any(|candidate| candidate.contains(number)))
             // A call to an account that is not registered has no leg of it.
@@ -282,17 +282,17 @@ impl<'a> Wanted<'a> {
 }
 
 /// Strips the punctuation and leading zeros from a typed telephone number.
-fn digits(typed: &str) -> String {
-    let digits = typed
+fn digits(input: &str) -> String {
+    let digits = input
         .replace("(0)", "")
         .replace(['+', ' ', '\u{a0}', '-', '/', '(', ')', '.'], "");
     match digits.len() {
         _ if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) => {
-            typed.to_owned()
+            input.to_owned()
         }
         ..FULL_NUMBER => digits,
         // The code of a country has up to three digits, and a national call leaves it out.
-        length if typed.starts_with('+') && length > FULL_NUMBER + 3 => {
+        length if input.starts_with('+') && length > FULL_NUMBER + 3 => {
             digits.chars().skip(3).collect()
         }
         _ => digits.trim_start_matches('0').to_owned(),

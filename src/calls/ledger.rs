@@ -115,17 +115,17 @@ impl Ledger {
     fn is_repeated(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
         let (order, times) = &mut self.recent;
         let is_full = order.len() >= MAX_RECENT;
-        let old = order
+        let expired_count = order
             .iter()
             .take_while(|(_, at)| hop.at.since(*at) > RECENT_FOR)
             .count();
-        for (sum, _) in order.drain(..old.max(is_full.into())) {
-            times.remove(&sum);
+        for (checksum, _) in order.drain(..expired_count.max(is_full.into())) {
+            times.remove(&checksum);
         }
-        let sum = crc32fast::hash(text.as_bytes()) ^ u32::from(hop.is_sent);
-        order.push_back((sum, hop.at));
+        let checksum = crc32fast::hash(text.as_bytes()) ^ u32::from(hop.is_sent);
+        order.push_back((checksum, hop.at));
         times
-            .insert(sum, hop.at)
+            .insert(checksum, hop.at)
             .is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < SAME_WITHIN)
     }
 
@@ -145,10 +145,10 @@ impl Ledger {
         };
         let call = self.calls.get_mut(&number)?;
         let peer = signal.hop.peer;
-        let is_its =
+        let belongs_to =
             |leg: &Leg| leg.may_have(signal) && (!opens || leg.is_inbound || leg.hop.peer == peer);
         if (opens || call.legs.is_empty())
-            && !call.legs.iter().any(is_its)
+            && !call.legs.iter().any(belongs_to)
             && call.legs.len() < MAX_LEGS
         {
             call.add(Leg::new(signal, &self.accounts), signal);
@@ -164,7 +164,7 @@ impl Ledger {
         let leg = call
             .legs
             .iter_mut()
-            .filter(|leg| is_its(leg))
+            .filter(|leg| belongs_to(leg))
             .max_by_key(nearness)?;
         leg.follow(signal);
         call.active = call.active.max(signal.hop.at);
@@ -213,8 +213,8 @@ impl Ledger {
         };
         let mut ranks = Vec::from_iter(self.calls.values().map(rank));
         if !ranks.is_empty() {
-            let last = *ranks.select_nth_unstable(self.calls.len() / 8).1;
-            self.close(|call| rank(call) <= last);
+            let cutoff_rank = *ranks.select_nth_unstable(self.calls.len() / 8).1;
+            self.close(|call| rank(call) <= cutoff_rank);
         }
     }
 
@@ -236,9 +236,9 @@ impl Ledger {
 
     /// Records all calls as cut, since their server has gone to another host.
     pub fn cut(&mut self) {
-        let earlier = self.pending_records.ended.len();
+        let ended_before = self.pending_records.ended.len();
         self.interrupt(Timestamp::MAX);
-        let open = self.pending_records.ended.split_off(earlier);
+        let open = self.pending_records.ended.split_off(ended_before);
         self.pending_records
             .ended
             .extend(open.into_iter().map(|call| failure::cut(call, None)));

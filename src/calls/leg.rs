@@ -126,12 +126,12 @@ impl Leg {
 
     pub(crate) fn follow(&mut self, signal: &Signal) {
         let at = signal.hop.at;
-        let is_peers = !signal.hop.is_sent;
-        if is_peers && !signal.user_agent.is_empty() {
+        let is_from_peer = !signal.hop.is_sent;
+        if is_from_peer && !signal.user_agent.is_empty() {
             self.user_agent.clone_from(&signal.user_agent);
         }
         if let Some(media) = &signal.media {
-            let offers = if is_peers {
+            let offers = if is_from_peer {
                 &mut self.far
             } else {
                 &mut self.own
@@ -140,9 +140,9 @@ impl Leg {
                 offers.addresses.truncate(MAX_ADDRESSES - 1);
                 offers.addresses.insert(0, media.address);
             }
-            let way = |media: &Media| (media.address, media.is_two_way);
+            let route = |media: &Media| (media.address, media.is_two_way);
             self.has_changed |=
-                offers.last.replace(media.clone()).as_ref().map(way) != Some(way(media));
+                offers.last.replace(media.clone()).as_ref().map(route) != Some(route(media));
         }
         self.follow_dialog(signal);
         let before = (self.answered, self.ended);
@@ -158,7 +158,7 @@ impl Leg {
                     self.ended = None;
                     self.has_response = false;
                 }
-                if is_peers
+                if is_from_peer
                     && !self.is_phone
                     && let Some(name) = &signal.user_name
                 {
@@ -172,18 +172,18 @@ impl Leg {
                     self.status = Some(status);
                     self.answered = Some(at);
                     self.ended = None;
-                    self.answer = (signal.cseq, is_peers, 1);
+                    self.answer = (signal.cseq, is_from_peer, 1);
                 } else if status >= 300 {
                     self.status = Some(status);
-                    self.ended = self.ended.or(Some((at, is_peers)));
+                    self.ended = self.ended.or(Some((at, is_from_peer)));
                 }
             }
             ("CANCEL" | "BYE", None) if self.answered.is_none() && self.ended.is_none() => {
                 self.is_cancelled = true;
-                self.ended = Some((at, is_peers));
+                self.ended = Some((at, is_from_peer));
             }
             ("BYE", None) | ("INVITE" | "UPDATE", Some(481)) => {
-                self.ended = self.ended.or(Some((at, is_peers)))
+                self.ended = self.ended.or(Some((at, is_from_peer)))
             }
             _ => {}
         }
@@ -191,10 +191,10 @@ impl Leg {
     }
 
     fn follow_dialog(&mut self, signal: &Signal) {
-        let is_peers = !signal.hop.is_sent;
+        let is_from_peer = !signal.hop.is_sent;
         let is_open = self.answered.is_none();
         if is_open && let Some(dialog) = signal.dialog.as_deref() {
-            let asserted = if is_peers {
+            let asserted = if is_from_peer {
                 std::mem::take(&mut self.dialog.asserted)
             } else {
                 dialog.asserted.clone()
@@ -206,7 +206,7 @@ impl Leg {
         }
         self.is_released = match (signal.method.as_str(), signal.status) {
             ("INVITE", status) if is_open => matches!(status, Some(300..)),
-            ("BYE", None | Some(200..300 | 481)) => self.is_released || is_peers,
+            ("BYE", None | Some(200..300 | 481)) => self.is_released || is_from_peer,
             _ => self.is_released,
         };
     }
@@ -214,46 +214,47 @@ impl Leg {
     /// Detects faults in an answered leg.
     fn watch(&mut self, signal: &Signal) {
         let at = signal.hop.at;
-        let is_peers = !signal.hop.is_sent;
+        let is_from_peer = !signal.hop.is_sent;
         let cseq = signal.cseq;
         match (signal.method.as_str(), signal.status) {
             ("INVITE" | "UPDATE", None) => {
-                self.pending = self.pending.or(Some((cseq, is_peers, at)))
+                self.pending = self.pending.or(Some((cseq, is_from_peer, at)))
             }
             ("INVITE" | "UPDATE", Some(status)) => {
-                self.pending.take_if(|(pending, is_peers_own, _)| {
-                    *pending <= cseq && *is_peers_own != is_peers
+                self.pending.take_if(|(pending, is_request_from_peer, _)| {
+                    *pending <= cseq && *is_request_from_peer != is_from_peer
                 });
                 if status == 481 {
-                    self.fault = Some((CallFailureCode::EndedByFault, is_peers, Some(status)));
+                    self.fault = Some((CallFailureCode::EndedByFault, is_from_peer, Some(status)));
                 } else if status == 408 {
                     // A proxy sends this status on behalf of a silent peer.
-                    self.pending = Some((cseq, !is_peers, at.before(NO_RESPONSE)));
+                    self.pending = Some((cseq, !is_from_peer, at.before(NO_RESPONSE)));
                 } else if signal.method == "INVITE" && (200..300).contains(&status) {
-                    let (last_cseq, was_peers, times) = self.answer;
-                    let is_repeated = last_cseq == cseq && was_peers == is_peers;
+                    let (last_cseq, was_from_peer, times) = self.answer;
+                    let is_repeated = last_cseq == cseq && was_from_peer == is_from_peer;
                     let times = if is_repeated {
                         times.saturating_add(1)
                     } else {
                         1
                     };
-                    self.answer = (cseq, is_peers, times);
+                    self.answer = (cseq, is_from_peer, times);
                     if times >= UNACKNOWLEDGED {
-                        self.fault = Some((CallFailureCode::NoAcknowledgement, !is_peers, None));
+                        self.fault =
+                            Some((CallFailureCode::NoAcknowledgement, !is_from_peer, None));
                     }
                 }
             }
             ("BYE", None) => {
-                let gave_up = |(_, candidate, since): (u32, bool, Timestamp)| {
-                    candidate == is_peers && at.since(since) >= NO_RESPONSE
+                let gave_up = |(_, is_request_from_peer, since): (u32, bool, Timestamp)| {
+                    is_request_from_peer == is_from_peer && at.since(since) >= NO_RESPONSE
                 };
                 let cause = signal
                     .reason
                     .filter(|cause| FAULTS.contains(cause) || matches!(cause, 408 | 500..600));
                 let fault = if self.pending.is_some_and(gave_up) {
-                    Some((CallFailureCode::NoRefresh, !is_peers, None))
+                    Some((CallFailureCode::NoRefresh, !is_from_peer, None))
                 } else {
-                    cause.map(|cause| (CallFailureCode::EndedByFault, is_peers, Some(cause)))
+                    cause.map(|cause| (CallFailureCode::EndedByFault, is_from_peer, Some(cause)))
                 };
                 self.fault = self.fault.take().or(fault);
             }
@@ -283,7 +284,7 @@ impl Leg {
             |number: &str| number.bytes().filter(u8::is_ascii_digit).count() >= FULL_NUMBER;
         let [from, to, _] = &self.numbers;
         let is_withheld =
-            self.is_inbound && !from.contains(|candidate: char| candidate.is_ascii_digit());
+            self.is_inbound && !from.contains(|character: char| character.is_ascii_digit());
         self.is_phone || is_full(&self.account) || (is_withheld && is_full(to))
     }
 
@@ -320,14 +321,14 @@ impl Leg {
         &self,
         span: Span,
         addresses: &[IpAddr],
-        is_whole: bool,
+        is_complete_reading: bool,
     ) -> (Span, Option<AudioState>) {
         let (from, until) = span;
         let is_two_way =
             |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
         let silence = self.answered.map(|_| {
             match is_two_way(&self.own) && is_two_way(&self.far) && self.is_anchored(addresses) {
-                true if is_whole => AudioState::Missing,
+                true if is_complete_reading => AudioState::Missing,
                 true => AudioState::Unknown,
                 false => AudioState::Paused,
             }

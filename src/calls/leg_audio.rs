@@ -52,13 +52,13 @@ impl LegAudio {
         [before, now]: [&StreamCounts; 2],
         codec: Option<&Codec>,
     ) {
-        let is_it = |stream: &Stream| stream.id == id && stream.is_inbound == is_inbound;
+        let is_same_stream = |stream: &Stream| stream.id == id && stream.is_inbound == is_inbound;
         let in_direction = self
             .streams
             .iter()
             .filter(|stream| stream.is_inbound == is_inbound)
             .count();
-        if !self.streams.iter().any(is_it) && in_direction < MAX_STREAMS {
+        if !self.streams.iter().any(is_same_stream) && in_direction < MAX_STREAMS {
             self.streams.push(Stream::new(id, is_inbound));
         }
         // Streams beyond the bound count towards the last one of their direction.
@@ -66,7 +66,7 @@ impl LegAudio {
             .streams
             .iter_mut()
             .filter(|stream| stream.is_inbound == is_inbound);
-        let Some(stream) = of_direction.max_by_key(|stream| is_it(stream)) else {
+        let Some(stream) = of_direction.max_by_key(|stream| is_same_stream(stream)) else {
             return;
         };
         let delta = stream.grow(id, reading, [before, now], codec);
@@ -211,28 +211,29 @@ impl LegAudio {
                 })
             });
         // Audio begins and ends between two readings, so a silence of one second says nothing.
-        let is_told = |stretch: &AudioStretch| {
-            let least = if matches!(stretch.state, State::Missing | State::Misdirected) {
+        let is_long_enough = |stretch: &AudioStretch| {
+            let min_seconds = if matches!(stretch.state, State::Missing | State::Misdirected) {
                 2
             } else {
                 1
             };
-            stretch.from_second + least <= stretch.until_second
+            stretch.from_second + min_seconds <= stretch.until_second
         };
-        (streams.collect(), stretches.filter(is_told).collect())
+        (
+            streams.collect(),
+            stretches.filter(is_long_enough).collect(),
+        )
     }
 }
 
 /// Whether an address is private, and so may be behind NAT.
 const fn is_private(address: IpAddr) -> bool {
     match address {
-        IpAddr::V4(other_address) => {
-            other_address.is_private()
-                || other_address.is_link_local()
-                || matches!(other_address.octets(), [100, 64..128, ..])
+        IpAddr::V4(address) => {
+            address.is_private()
+                || address.is_link_local()
+                || matches!(address.octets(), [100, 64..128, ..])
         }
-        IpAddr::V6(other_address) => {
-            other_address.is_unique_local() || other_address.is_unicast_link_local()
-        }
+        IpAddr::V6(address) => address.is_unique_local() || address.is_unicast_link_local(),
     }
 }

@@ -89,9 +89,9 @@ impl Reports {
             loss_and_jitter: None,
             packets: is_sender.then_some(head.words[5]),
         };
-        if let Some(&[ssrc, loss, highest, jitter, echo, waited, ..]) =
+        if let Some(&[ssrc, loss, highest, jitter, echo, peer_delay, ..]) =
             head.words.get(if is_sender { 7.. } else { 2.. })
-            && let Some((_, rate)) = sent.filter(|(other_sent, _)| has_block && *other_sent == ssrc)
+            && let Some((_, rate)) = sent.filter(|(sent_ssrc, _)| has_block && *sent_ssrc == ssrc)
         {
             let has_advanced = self.highest.replace((ssrc, highest)) != Some((ssrc, highest));
             report.receives_audio = Some(has_advanced);
@@ -105,13 +105,13 @@ impl Reports {
                 report.loss_and_jitter = Some((f64::from(loss >> 24) / 2.56, jitter_ms));
                 self.loss = (self.loss.0 + u64::from(loss >> 24), self.loss.1 + 1);
             }
-            let left = self
+            let echoed_report = self
                 .awaited
                 .iter()
                 .find(|(time, _)| *time == echo && echo != 0);
-            let trip = left.map(|(_, at)| {
+            let trip = echoed_report.map(|(_, at)| {
                 head.at
-                    .saturating_sub(at + u64::from(waited) * 1_000_000 / 65_536)
+                    .saturating_sub(at + u64::from(peer_delay) * 1_000_000 / 65_536)
             });
             if let Some(trip) = trip.filter(|trip| *trip < MAX_ROUND_TRIP_MICROS) {
                 let lasting = self

@@ -71,7 +71,7 @@ impl Search {
             gaps: losses
                 .gaps
                 .iter()
-                .filter(|lack| within(lack.until, Kind::Summaries) != 0)
+                .filter(|gap| within(gap.until, Kind::Summaries) != 0)
                 .copied()
                 .collect(),
         }
@@ -99,8 +99,8 @@ impl Search {
         read.unwrap_or_default()
     }
 
-    /// Calls `take` for each complete line of an index that contains `needle`, oldest first.
-    fn scan(&self, kind: Kind, start: u64, needle: &str, mut take: impl FnMut(Block, &str)) {
+    /// Calls `on_line` for each complete line of an index that contains `needle`, oldest first.
+    fn scan(&self, kind: Kind, start: u64, needle: &str, mut on_line: impl FnMut(Block, &str)) {
         let [path, _] = self.files.paths(kind, start);
         let index = self.unless_damaged(fs::read(path));
         let finder = memmem::Finder::new(needle);
@@ -112,7 +112,7 @@ impl Search {
                 .get(memrchr(b'\n', before).map_or(0, |last| last + 1)..end)
                 .and_then(read_line)
             {
-                Some((offset, length, keys)) => take((start, offset, length), keys),
+                Some((offset, length, keys)) => on_line((start, offset, length), keys),
                 None => self.has_met_damage.set(true),
             }
             rest = rest.get(end + 1..).unwrap_or_default();
@@ -166,12 +166,12 @@ impl Search {
         let open = open
             .into_iter()
             .filter(|call| wanted.id(&index::keys_of_call(call, true)).is_some());
-        let all = BTreeMap::from_iter(
+        let calls_by_id = BTreeMap::from_iter(
             self.records(&found)
                 .chain(open)
                 .map(|call| (call.id.clone(), call)),
         );
-        all.into_values().rev().take(filter.limit).collect()
+        calls_by_id.into_values().rev().take(filter.limit).collect()
     }
 
     /// The calls since this time that have a preliminary record but no final one.
@@ -237,7 +237,7 @@ impl Search {
         is_wanted: impl Fn(&TracedMessage) -> bool,
     ) -> (Vec<TracedMessage>, bool) {
         let after = after.max(self.horizon(Kind::OfCalls));
-        let mut all = Vec::new();
+        let mut collected = Vec::new();
         for &kind in kinds {
             let blocks = self
                 .spans(kind, after)
@@ -259,23 +259,23 @@ impl Search {
                 });
             let messages = blocks
                 .flat_map(|block| self.unpack::<TracedMessage>(kind, block).into_iter().rev());
-            all.extend(
+            collected.extend(
                 messages
                     .filter(|message| after < message.micros && is_wanted(message))
                     .take(MAX_MESSAGES + 1),
             );
         }
-        all.sort_by_key(|message| std::cmp::Reverse(message.micros));
-        let found = all.len();
+        collected.sort_by_key(|message| std::cmp::Reverse(message.micros));
+        let total_count = collected.len();
         let mut bytes = 0;
-        all.truncate(MAX_MESSAGES);
-        all.retain(|message| {
+        collected.truncate(MAX_MESSAGES);
+        collected.retain(|message| {
             bytes += message.text.len();
             bytes <= MAX_TEXT_BYTES
         });
-        all.reverse();
-        let more = all.len() < found;
-        (all, more)
+        collected.reverse();
+        let is_truncated = collected.len() < total_count;
+        (collected, is_truncated)
     }
 
     /// The quality since a time, in steps of this many microseconds.

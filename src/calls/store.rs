@@ -137,7 +137,7 @@ impl Files {
             };
             if let Some(key) = Kind::ALL
                 .into_iter()
-                .find(|other_kind| other_kind.facts().0 == kind)
+                .find(|candidate| candidate.facts().0 == kind)
                 .zip(start.parse().ok())
             {
                 let [index, blocks] = &mut segments.entry(key).or_default().lengths;
@@ -181,23 +181,25 @@ impl Files {
         kind: Kind,
         records: &[impl Serialize],
         keys: &[String],
-        now: u64,
-        most: u64,
+        now_micros: u64,
+        max_segment_bytes: u64,
     ) -> io::Result<()> {
         let mut compressor = zstd::bulk::Compressor::new(1)?;
         compressor.include_checksum(true)?;
         let block = compressor.compress(&serde_json::to_vec(records)?)?;
         let is_usable = |start, segment: &Segment| {
-            segment.is_open && segment.bytes() < most && now < start + SEGMENT_MICROS
+            segment.is_open
+                && segment.bytes() < max_segment_bytes
+                && now_micros < start + SEGMENT_MICROS
         };
         // Segments that begin in one step are a microsecond apart.
         let start = match self
             .segments
-            .range((kind, 0)..=(kind, now + STEP_MICROS))
+            .range((kind, 0)..=(kind, now_micros + STEP_MICROS))
             .next_back()
         {
             Some(((_, start), segment)) if is_usable(*start, segment) => *start,
-            last => last.map_or(now, |((_, start), _)| now.max(start + 1)),
+            last => last.map_or(now_micros, |((_, start), _)| now_micros.max(start + 1)),
         };
         let [index, blocks] = self.paths(kind, start);
         let segment = self.segments.entry((kind, start)).or_default();
@@ -297,13 +299,13 @@ impl Store {
     ) -> io::Result<()> {
         let now_micros = micros(now);
         let max_bytes = SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE);
-        for (calls, is_last) in [
+        for (calls, is_final) in [
             (&pending_records.announced, false),
             (&pending_records.ended, true),
         ] {
             for block in calls.chunks(BLOCK_RECORDS) {
                 let keys =
-                    Vec::from_iter(block.iter().map(|call| index::keys_of_call(call, is_last)));
+                    Vec::from_iter(block.iter().map(|call| index::keys_of_call(call, is_final)));
                 self.files(folder)
                     .append(Kind::Summaries, block, &keys, now_micros, max_bytes)?;
             }
@@ -328,12 +330,12 @@ impl Store {
     /// Notes messages that were never stored. The count begins again after a day without any.
     pub fn note_skipped(&mut self, folder: &Folder, count: u64, now: Timestamp) -> io::Result<()> {
         let files = self.files(folder);
-        let before = if micros(now) < files.losses.skipped_at.saturating_add(DAY_MICROS) {
+        let skipped_so_far = if micros(now) < files.losses.skipped_at.saturating_add(DAY_MICROS) {
             files.losses.skipped
         } else {
             0
         };
-        files.losses.skipped = before.saturating_add(count);
+        files.losses.skipped = skipped_so_far.saturating_add(count);
         files.losses.skipped_at = micros(now);
         files.save_losses()
     }

@@ -75,11 +75,11 @@ impl Stream {
         [before, now]: [&StreamCounts; 2],
         codec: Option<&Codec>,
     ) -> StreamDelta {
-        let fixed = STATIC_TYPES
+        let static_codec = STATIC_TYPES
             .iter()
             .find(|(kind, _)| *kind == now.payload_type)
             .map(|(_, name)| (*name, 8_000));
-        let (name, rate) = fixed
+        let (name, rate) = static_codec
             .or(codec.map(|codec| (codec.name.as_str(), codec.clock_rate)))
             .unwrap_or_default();
         // DTMF repeats its timestamp.
@@ -114,8 +114,8 @@ impl Stream {
         self.most_jitter = self
             .most_jitter
             .max(timing(now).map(|timing| timing.most_jitter));
-        let has_returned = last.is_some_and(|(at, _, candidate)| {
-            candidate + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last
+        let has_returned = last.is_some_and(|(at, _, last_reading)| {
+            last_reading + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last
         });
         StreamDelta {
             tally,

@@ -46,7 +46,7 @@ struct Wire(Vec<(u64, SocketAddr, SocketAddr, Vec<u8>)>);
 
 impl Wire {
     /// A leg of 20 s. `deliveries` are those of the audio from the peer, and to it.
-    fn leg(&mut self, peer: u8, way: &str, deliveries: [PacketDelivery; 2]) -> &mut Self {
+    fn leg(&mut self, peer: u8, sdp_direction: &str, deliveries: [PacketDelivery; 2]) -> &mut Self {
         let port = 4_000 + 2 * u16::from(peer);
         let start = u64::from(peer);
         let (caller, callee) = if peer == CARRIER {
@@ -56,7 +56,7 @@ impl Wire {
         };
         let sdp = |host| {
             format!(
-                "{PROOF}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={way}"
+                "{PROOF}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={sdp_direction}"
             )
         };
         self.0.push((
@@ -128,13 +128,13 @@ impl Wire {
 }
 
 fn bridged(
-    way: &str,
+    sdp_direction: &str,
     of_phone: [PacketDelivery; 2],
     of_carrier: [PacketDelivery; 2],
 ) -> CallRecord {
     let [call] = Wire::default()
-        .leg(PHONE, way, of_phone)
-        .leg(CARRIER, way, of_carrier)
+        .leg(PHONE, sdp_direction, of_phone)
+        .leg(CARRIER, sdp_direction, of_carrier)
         .calls()
         .try_into()
         .unwrap();
@@ -183,7 +183,7 @@ fn a_stream_that_outlasts_the_bye_is_counted_whole() {
 
 #[test]
 fn the_side_at_which_audio_gets_bad_is_blamed() {
-    for (of_phone, of_carrier, blame, words) in [
+    for (of_phone, of_carrier, blame, expected_text) in [
         ([LOSSY, CLEAN], [CLEAN, LOSSY], Blame::Phone, "10 % lost"),
         (
             [CLEAN, STALLING],
@@ -214,8 +214,8 @@ fn the_side_at_which_audio_gets_bad_is_blamed() {
     ] {
         let call = bridged("sendrecv", of_phone, of_carrier);
         assert!(
-            call.blame == Some(blame) && call.detail.contains(words),
-            "{words}: {}",
+            call.blame == Some(blame) && call.detail.contains(expected_text),
+            "{expected_text}: {}",
             call.detail
         );
     }
@@ -356,8 +356,9 @@ fn hold_mute_and_dtmf_are_no_faults() {
     let dtmf: PacketDelivery = |number| Some((0, if number / 10 % 2 == 1 { 101 } else { 0 }));
     let mute: PacketDelivery =
         |number| (number <= 100).then_some((0, if number == 100 { 13 } else { 0 }));
-    for (way, delivery) in [("sendonly", SILENT), ("sendrecv", dtmf), ("sendrecv", mute)] {
-        let call = bridged(way, [delivery, CLEAN], [CLEAN, delivery]);
+    for (sdp_direction, delivery) in [("sendonly", SILENT), ("sendrecv", dtmf), ("sendrecv", mute)]
+    {
+        let call = bridged(sdp_direction, [delivery, CLEAN], [CLEAN, delivery]);
         assert_eq!(
             (call.blame, call.jitter_ms),
             (None, Some(0.0)),

@@ -166,8 +166,8 @@ impl Timeline {
         self.restate(&State::Missing, State::Quiet);
     }
 
-    fn restate(&mut self, wrong: &State, state: State) {
-        if let Some(last) = self.stretches.pop_if(|last| last.state == *wrong) {
+    fn restate(&mut self, old_state: &State, state: State) {
+        if let Some(last) = self.stretches.pop_if(|last| last.state == *old_state) {
             self.push(Stretch { state, ..last });
         }
     }
@@ -267,25 +267,27 @@ impl Timeline {
     fn take_report(
         &mut self,
         Report {
-            receives_audio: hears,
+            receives_audio,
             loss_and_jitter,
             ..
         }: Report,
         now: Timestamp,
     ) {
-        let Some(hears) = hears else { return };
+        let Some(receives_audio) = receives_audio else {
+            return;
+        };
         let last = self.reported.replace((now, self.packets));
         let has_jumped = std::mem::replace(&mut self.has_jumped, self.unsettled != 0);
         let (from, packets) =
             last.unwrap_or((self.stretches.first().map_or(now, |first| first.span.0), 0));
-        self.is_heard = hears;
-        if hears {
+        self.is_heard = receives_audio;
+        if receives_audio {
             self.restate(&State::Misdirected, State::Good);
         }
         if has_jumped || self.packets < packets + MIN_PACKETS {
             return;
         }
-        if !hears && last.is_some() {
+        if !receives_audio && last.is_some() {
             self.mark((from, now), State::Unheard);
         }
         let Some(loss_and_jitter) = loss_and_jitter else {
@@ -386,12 +388,14 @@ impl Timeline {
         else {
             return;
         };
-        let least = self.stretches.remove(index);
-        let before = index
+        let removed = self.stretches.remove(index);
+        let previous = index
             .checked_sub(1)
             .and_then(|index| self.stretches.get_mut(index));
-        if let Some(before) = before.filter(|before| before.is_usable() && !is_fault(&least)) {
-            before.span.1 = least.span.1;
+        if let Some(previous) =
+            previous.filter(|previous| previous.is_usable() && !is_fault(&removed))
+        {
+            previous.span.1 = removed.span.1;
         }
         self.stretches.dedup_by(|next, stretch| {
             let is_same = stretch.is_usable()
@@ -409,12 +413,12 @@ impl Timeline {
             .iter()
             .filter(|stretch| stretch.state == *state)
             .max_by_key(|stretch| stretch.length())?;
-        let least = if *state == State::Missing && self.packets != 0 {
+        let min_length = if *state == State::Missing && self.packets != 0 {
             STRETCH
         } else {
             NEVER_HEARD
         };
-        (least <= longest.length()).then_some(longest)
+        (min_length <= longest.length()).then_some(longest)
     }
 
     /// The whole bad time around the worst ten seconds.
@@ -442,10 +446,10 @@ impl Timeline {
 
 /// Appends an entry, and drops the entries that are older than a stretch.
 fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: Spanned<T>) {
-    let old = recent
+    let expired_count = recent
         .iter()
         .take_while(|((_, until), _)| new.0.1.since(*until) >= STRETCH)
         .count();
-    recent.drain(..old.max((recent.len() >= MAX_RECENT).into()));
+    recent.drain(..expired_count.max((recent.len() >= MAX_RECENT).into()));
     recent.push_back(new);
 }

@@ -509,19 +509,20 @@ impl TollFraudDetector {
             is_e164: is_confirmed && self.reader.known.is_e164,
             ..wanted
         };
-        let is_asked = |asked: &&TollStop| {
+        let is_same_stop = |proposal: &&TollStop| {
             TollStop {
                 since: wanted.since,
-                ..(*asked).clone()
+                ..(*proposal).clone()
             } == wanted
         };
-        let is_later = |asked: &&TollStop| wanted.since.max(policy.dismissed_at) < asked.since;
+        let is_later =
+            |proposal: &&TollStop| wanted.since.max(policy.dismissed_at) < proposal.since;
         let since = self
             .proposed
             .as_ref()
-            .filter(is_asked)
+            .filter(is_same_stop)
             .filter(is_later)
-            .map_or(now, |asked| asked.since);
+            .map_or(now, |proposal| proposal.since);
         self.proposed = Some(TollStop { since, ..wanted });
         actions.stop.clone_from(&self.proposed);
     }

@@ -129,7 +129,7 @@ impl Trend {
                 .back()
                 .is_some_and(|(at, _)| now.since(*at) < PEER_LASTS)
         });
-        let mut all = Vec::from_iter(self.0.iter().filter_map(|((side, address), recent)| {
+        let mut series = Vec::from_iter(self.0.iter().filter_map(|((side, address), recent)| {
             let mut sum = QualityPoint::default();
             for (_, part) in recent.parts.iter().filter(|(at, _)| now.since(*at) < HOUR) {
                 sum.add(part);
@@ -141,8 +141,8 @@ impl Trend {
                 points: vec![sum],
             })
         }));
-        QualitySeries::keep_worst(&mut all);
-        all
+        QualitySeries::keep_worst(&mut series);
+        series
     }
 
     /// The streaks of all offices, of all trunks, or for `None` that of the server.
@@ -155,16 +155,16 @@ impl Trend {
 
     /// The audio outcomes. One failing peer outweighs those that work.
     pub fn outcomes(&mut self) -> AudioOutcomes {
-        let mut of = |side| {
+        let mut outcome_of = |side| {
             let outcomes = self.streaks(side).map(|streak| streak.outcome.clone());
             outcomes
                 .max_by_key(|outcome| (outcome.failure().is_some(), *outcome == Outcome::Works))
                 .unwrap_or_default()
         };
         AudioOutcomes {
-            offices: of(Some(PeerSide::Phone)),
-            carriers: of(Some(PeerSide::Carrier)),
-            server: of(None),
+            offices: outcome_of(Some(PeerSide::Phone)),
+            carriers: outcome_of(Some(PeerSide::Carrier)),
+            server: outcome_of(None),
         }
     }
 }

@@ -87,7 +87,7 @@ pub fn list(arguments: &List) -> Result<(), Failure> {
 /// and the note.
 fn row(block: &protection::Block) -> [String; 6] {
     let text = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
-    let why = match text(&block.by) {
+    let reason = match text(&block.by) {
         Some(by) => {
             format!(
                 "by {by}{}",
@@ -111,7 +111,7 @@ fn row(block: &protection::Block) -> [String; 6] {
             .until
             .as_ref()
             .map_or("removed".to_owned(), |until| or_never(Some(until))),
-        why,
+        reason,
     ]
 }
 
@@ -145,9 +145,9 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
     for address in addresses {
         // The explanation also says how long the block lasts, and whether this host drops packets
         // at all. The block is in effect even if the explanation cannot be read.
-        let said = explain(*address, host).map(|explained| explained.sentence);
-        let said = said.unwrap_or_else(|| format!("{address} is blocked."));
-        println!("{said}");
+        let sentence = explain(*address, host).map(|explained| explained.sentence);
+        let sentence = sentence.unwrap_or_else(|| format!("{address} is blocked."));
+        println!("{sentence}");
     }
     Ok(())
 }
@@ -217,7 +217,7 @@ fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
     let explained: Option<Explanation> = requests::get(host, &format!("/ip/{address}")).ok();
     let (decision, sentence) = explained
         .as_ref()
-        .map(|read| (&read.decision, read.sentence.as_str()))
+        .map(|explanation| (&explanation.decision, explanation.sentence.as_str()))
         .unzip();
     output::push(
         "addresses",
@@ -232,8 +232,8 @@ fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
 
 fn released(address: IpAddr, explained: Option<&Explanation>) -> String {
     match explained.map(|explained| (&explained.decision, &explained.sentence)) {
-        Some((Decision::Denied | Decision::Blocked | Decision::SoftBlocked, why)) => {
-            format!("its blocks are removed, but {why}")
+        Some((Decision::Denied | Decision::Blocked | Decision::SoftBlocked, sentence)) => {
+            format!("its blocks are removed, but {sentence}")
         }
         _ => format!("{address} is not blocked on any host"),
     }
@@ -276,7 +276,7 @@ pub fn seconds(text: &str) -> Result<u64, String> {
                 .find(|c: char| !c.is_alphabetic())
                 .unwrap_or(after.len()),
         );
-        let length = match unit {
+        let unit_seconds = match unit {
             "" if !digits.is_empty() && after.is_empty() => {
                 return Err(format!(
                     "{digits} has no unit; write {digits}s, {digits}m, {digits}h or {digits}d"
@@ -296,7 +296,12 @@ pub fn seconds(text: &str) -> Result<u64, String> {
                 ));
             }
         };
-        sum = sum.saturating_add(digits.parse().unwrap_or(u64::MAX).saturating_mul(length));
+        sum = sum.saturating_add(
+            digits
+                .parse()
+                .unwrap_or(u64::MAX)
+                .saturating_mul(unit_seconds),
+        );
         rest = after.trim_start();
         if rest.is_empty() {
             let is_allowed = (1..=MAX_BLOCK_SECONDS).contains(&sum);

@@ -61,11 +61,11 @@ impl Search {
                 .map(|since| format!("since={}&", exact(since))),
         );
         // The API's `until` is exclusive, so add a nanosecond.
-        let after = self
+        let exclusive_until = self
             .period
             .until
             .map(|until| until.after(Duration::from_nanos(1)));
-        parameters.extend(after.map(|until| format!("until={}&", exact(until))));
+        parameters.extend(exclusive_until.map(|until| format!("until={}&", exact(until))));
         Ok(parameters)
     }
 
@@ -130,12 +130,12 @@ pub fn run(
         return Ok(());
     }
     TABLE.print(&attacks, Format::Text);
-    let found = format!("{} {}", counted(total, "attack", "attacks"), search.words());
+    let summary = format!("{} {}", counted(total, "attack", "attacks"), search.words());
     match attacks.len() {
-        shown if (shown as u64) < total => {
-            eprintln!("the newest {shown} of {found}; --limit shows more")
+        shown_count if (shown_count as u64) < total => {
+            eprintln!("the newest {shown_count} of {summary}; --limit shows more")
         }
-        _ => eprintln!("{found}"),
+        _ => eprintln!("{summary}"),
     }
     Ok(())
 }

@@ -98,10 +98,10 @@ fn become_owner(config: &Config) -> anyhow::Result<()> {
     let Some(group) = groups.first() else {
         return Ok(());
     };
-    let changed = thread::set_thread_groups(&groups)
+    let result = thread::set_thread_groups(&groups)
         .and_then(|()| thread::set_thread_gid(*group))
         .and_then(|()| thread::set_thread_uid(Uid::from_raw(owner)));
-    changed.with_context(|| format!("act as user {owner}, the owner of cluster.key"))
+    result.with_context(|| format!("act as user {owner}, the owner of cluster.key"))
 }
 
 fn files(config: &Config) -> Vec<Finding> {
@@ -163,12 +163,12 @@ fn identity(config: &Config) -> anyhow::Result<String> {
 fn data(config: &Config) -> anyhow::Result<String> {
     let folder = nearest_folder(&config.data);
     writable(folder).context("host.data")?;
-    let later = if folder == config.data {
+    let note = if folder == config.data {
         ""
     } else {
         ", made at the first start"
     };
-    Ok(format!("{}{later}", config.data.display()))
+    Ok(format!("{}{note}", config.data.display()))
 }
 
 fn countries(config: &Config) -> Finding {
@@ -242,12 +242,12 @@ fn devices(config: &Config) -> Finding {
         SensorConfig::Playback(path) => (&[][..], Some(format!("plays {} back", path.display()))),
         SensorConfig::Off => (&[][..], None),
     };
-    let dropping = if config.firewall.enabled {
+    let firewall_devices = if config.firewall.enabled {
         &config.firewall.devices[..]
     } else {
         &[]
     };
-    let named = watched
+    let sensor_devices = watched
         .iter()
         .filter(|name| *name != "any")
         .map(|name| ("sensor.devices", name));
@@ -258,11 +258,15 @@ fn devices(config: &Config) -> Finding {
             .map(|device| device.name.as_str())
             .chain(["lo"])
             .collect();
-        for (key, name) in named.chain(dropping.iter().map(|name| ("firewall.devices", name))) {
-            let all = names.join(", ");
+        for (key, name) in sensor_devices.chain(
+            firewall_devices
+                .iter()
+                .map(|name| ("firewall.devices", name)),
+        ) {
+            let device_list = names.join(", ");
             ensure!(
                 names.contains(&name.as_str()),
-                "{key}: '{name}' is not a device of this machine; it has {all}"
+                "{key}: '{name}' is not a device of this machine; it has {device_list}"
             );
         }
         Ok(overlap(watched, &present))

@@ -184,14 +184,15 @@ impl Client {
     pub async fn send_file(
         &self,
         path: &str,
-        kind: &str,
+        content_type: &str,
         file: Vec<u8>,
     ) -> Result<Answer, ClientError> {
         let mut request = self.request("POST", path, None)?;
-        let kind = hyper::http::HeaderValue::from_str(kind).map_err(hyper::http::Error::from)?;
+        let content_type =
+            hyper::http::HeaderValue::from_str(content_type).map_err(hyper::http::Error::from)?;
         request
             .headers_mut()
-            .insert(hyper::header::CONTENT_TYPE, kind);
+            .insert(hyper::header::CONTENT_TYPE, content_type);
         *request.body_mut() = Full::new(Bytes::from(file));
         send_request(self.open(None).await?, request).await
     }

@@ -125,10 +125,10 @@ fn init(arguments: Init) -> Result<(), Failure> {
         id: ClusterId::new(id),
         hosts,
     };
-    let made = provision::provision(&cluster, &arguments.out)?;
+    let provisioned = provision::provision(&cluster, &arguments.out)?;
     output::set("cluster", &cluster.id.to_string());
     output::set("ca_key", &arguments.out.join("ca.key").to_string_lossy());
-    for host in &made {
+    for host in &provisioned {
         let configuration = host.configuration.to_string_lossy().into_owned();
         output::push(
             "hosts",
@@ -245,12 +245,12 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
                 or_never(until)
             ),
         };
-        let old = "keeps the old waits: a takeover from it also waits for the server's grace period, since it cannot \
+        let old_waits_note = "keeps the old waits: a takeover from it also waits for the server's grace period, since it cannot \
                    fence servers (an older host in the cluster, engine service or kernel)";
         let notes = [
             (host.draining, drained),
             (until.is_some(), stopped),
-            (host.unplugs == Some(false), old.to_owned()),
+            (host.unplugs == Some(false), old_waits_note.to_owned()),
         ];
         Vec::from_iter(
             notes
@@ -299,11 +299,11 @@ fn cluster_line(cluster: &Cluster) -> String {
 /// Says since when a silent host's state is unknown. Its last report may be wrong by now.
 pub fn unknown_since(host: &cluster::Host) -> Option<String> {
     let since = Timestamp::parse(&host.unknown_since.as_ref()?.0)?;
-    let heard = match host.last_heard_ms {
+    let last_contact = match host.last_heard_ms {
         Some(ago) => format!("last heard {} ago", span(Duration::from_millis(ago))),
         None => "no contact since this host started".to_owned(),
     };
-    Some(format!("unknown since {}, {heard}", moment(since)))
+    Some(format!("unknown since {}, {last_contact}", moment(since)))
 }
 
 /// Formats a duration in the largest unit that fits.

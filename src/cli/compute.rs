@@ -163,13 +163,13 @@ fn submit_empty(host: &Host, method: &str, path: &str) -> Result<(), Failure> {
 }
 
 /// Converts an option's text into the type that the request uses for it.
-fn word<T: for<'a> From<&'a str>>(typed: &Option<String>) -> Option<T> {
-    typed.as_deref().map(T::from)
+fn word<T: for<'a> From<&'a str>>(text: &Option<String>) -> Option<T> {
+    text.as_deref().map(T::from)
 }
 
 /// The value of an option that takes `on` or `off`.
-fn is_on(typed: &Option<String>) -> Option<bool> {
-    typed.as_ref().map(|typed| typed == "on")
+fn is_on(text: &Option<String>) -> Option<bool> {
+    text.as_ref().map(|text| text == "on")
 }
 
 /// The value of an option that also takes the word `default`, which is `None`.
@@ -177,19 +177,17 @@ fn is_on(typed: &Option<String>) -> Option<bool> {
 struct Amount<T>(Option<T>);
 
 impl Amount<u64> {
-    fn size(typed: &str) -> Result<Self, String> {
-        (typed != "default")
-            .then(|| parse_size_or_zero(typed))
+    fn size(text: &str) -> Result<Self, String> {
+        (text != "default")
+            .then(|| parse_size_or_zero(text))
             .transpose()
             .map(Self)
     }
 }
 
 impl<T: FromStr> Amount<T> {
-    fn number(typed: &str) -> Result<Self, &'static str> {
-        let number = (typed != "default")
-            .then(|| typed.trim().parse())
-            .transpose();
+    fn number(text: &str) -> Result<Self, &'static str> {
+        let number = (text != "default").then(|| text.trim().parse()).transpose();
         number
             .map(Self)
             .map_err(|_| "not a number, such as 10, or the word default")
@@ -197,21 +195,20 @@ impl<T: FromStr> Amount<T> {
 }
 
 /// Reads a size, or a 0 without a unit.
-fn parse_size_or_zero(typed: &str) -> Result<u64, String> {
-    if typed.trim() == "0" {
+fn parse_size_or_zero(text: &str) -> Result<u64, String> {
+    if text.trim() == "0" {
         Ok(0)
     } else {
-        parse_size(typed)
+        parse_size(text)
     }
 }
 
 /// Reads a size such as `512M` or `1.5GiB`, in powers of 1024.
-fn parse_size(typed: &str) -> Result<u64, String> {
-    let typed = typed.trim();
-    let (number, unit) = typed.split_at(
-        typed
-            .find(|letter: char| letter.is_alphabetic())
-            .unwrap_or(typed.len()),
+fn parse_size(text: &str) -> Result<u64, String> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(
+        text.find(|letter: char| letter.is_alphabetic())
+            .unwrap_or(text.len()),
     );
     let shift = match unit
         .to_ascii_uppercase()

@@ -138,7 +138,7 @@ fn list(List { format, host }: &List) -> Result<(), Failure> {
 }
 
 fn row(feed: &Feed) -> [String; 4] {
-    let last = match &feed.file {
+    let last_file = match &feed.file {
         None => "not fetched yet".to_owned(),
         Some(FeedFile {
             entries,
@@ -156,7 +156,7 @@ fn row(feed: &Feed) -> [String; 4] {
     [
         feed.name.clone(),
         feed.mode.to_string(),
-        last,
+        last_file,
         feed.url.clone(),
     ]
 }
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn a_feed_has_its_last_file_and_its_last_error() {
         let at = Time("2026-01-02T03:04:05.678901Z".into());
-        let shown = "2026-01-02 03:04:05 UTC";
+        let time_text = "2026-01-02 03:04:05 UTC";
         let feed = Feed {
             name: "neighbours".into(),
             file: Some(FeedFile {
@@ -205,10 +205,11 @@ mod tests {
         };
         assert_eq!(
             row(&feed)[2],
-            format!("7 entries (1 left out) of {shown}, expired at {shown}")
+            format!("7 entries (1 left out) of {time_text}, expired at {time_text}")
         );
-        let failed =
-            format!("neighbours: since {shown}: the server says 404; next attempt at {shown}");
+        let failed = format!(
+            "neighbours: since {time_text}: the server says 404; next attempt at {time_text}"
+        );
         assert_eq!(failure(&feed), Some(failed));
         let fresh = Feed {
             name: "new".into(),

@@ -149,14 +149,14 @@ fn of_host(
         problem,
     }: HostGeo,
 ) -> String {
-    let uses = match digest {
+    let database = match digest {
         Some(digest) => described(&digest, &built_at.unwrap_or_default()),
         None => "no database".to_owned(),
     };
     if problem.is_empty() {
-        uses
+        database
     } else {
-        format!("{uses}; {problem}")
+        format!("{database}; {problem}")
     }
 }
 

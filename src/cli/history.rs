@@ -65,13 +65,13 @@ pub fn run(
 ) -> Result<(), Failure> {
     period.check()?;
     // Every name contains a letter, so a subject without one was meant as an address.
-    let is_address =
-        subject.contains(['.', ':', '/']) && !subject.contains(|sign: char| sign.is_alphabetic());
+    let is_address = subject.contains(['.', ':', '/'])
+        && !subject.contains(|character: char| character.is_alphabetic());
     let address = match network(subject.strip_prefix("address:").unwrap_or(subject)) {
-        Err(wrong) if is_address => {
-            return Err(Failure::Usage(format!("'{}' is {wrong}", plain(subject))));
+        Err(reason) if is_address => {
+            return Err(Failure::Usage(format!("'{}' is {reason}", plain(subject))));
         }
-        read => read.ok(),
+        parsed => parsed.ok(),
     };
     let filter = match address {
         Some(address) => format!("source={}", escaped(&address.to_string())),
@@ -104,21 +104,21 @@ pub fn run(
     if *format == Format::Json {
         return Ok(());
     }
-    let single = address
+    let single_address = address
         .filter(|network| network.prefix_len() == network.max_prefix_len())
         .map(|network| network.addr().to_string());
     if is_empty {
-        let name = single
+        let name = single_address
             .clone()
             .or(address.map(|network| network.to_string()))
             .unwrap_or_else(|| plain(subject));
         let period = period
             .words()
-            .map(|words| format!(" {words}"))
+            .map(|period_text| format!(" {period_text}"))
             .unwrap_or_default();
         println!("the log says nothing of {name}{period}");
     }
-    if let Some(address) = single {
+    if let Some(address) = single_address {
         // Also explain the address: a feed or a country can block it without any event in its
         // history.
         let explanation: Explanation = requests::get(host, &format!("/ip/{address}"))?;

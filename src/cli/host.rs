@@ -71,29 +71,29 @@ pub struct Files {
 /// answers.
 fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Failure> {
     static CHOSEN: AtomicUsize = AtomicUsize::new(0);
-    let mut all = Vec::new();
+    let mut endpoints = Vec::new();
     for server in servers.split(',') {
         match Endpoint::remote(server.trim(), ca) {
             // Report a malformed address at once, and not only on the day when the other hosts are
             // down.
-            Err(wrong @ Failure::Usage(_)) => return Err(wrong),
-            endpoint => all.push(endpoint),
+            Err(failure @ Failure::Usage(_)) => return Err(failure),
+            endpoint => endpoints.push(endpoint),
         }
     }
-    let answers =
+    let accepts_connection =
         |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CHOICE_TIME).is_ok();
-    let mut places = (0..all.len())
+    let mut indexes = (0..endpoints.len())
         .cycle()
         .skip(CHOSEN.load(Ordering::Relaxed))
-        .take(all.len());
-    let found = places.find(|place| {
-        all.len() == 1
-            || all
-                .get(*place)
-                .is_some_and(|result| result.as_ref().is_ok_and(answers))
+        .take(endpoints.len());
+    let found = indexes.find(|index| {
+        endpoints.len() == 1
+            || endpoints
+                .get(*index)
+                .is_some_and(|result| result.as_ref().is_ok_and(accepts_connection))
     });
     CHOSEN.store(found.unwrap_or(0), Ordering::Relaxed);
-    all.swap_remove(found.unwrap_or(0))
+    endpoints.swap_remove(found.unwrap_or(0))
 }
 
 impl Files {
@@ -156,8 +156,9 @@ impl Host {
             return Ok(None);
         }
         let config = self.load()?;
-        let tried = TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), PROBE_TIMEOUT);
-        Ok(tried
+        let connection =
+            TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), PROBE_TIMEOUT);
+        Ok(connection
             .is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
             .then_some(config.data))
     }
@@ -200,7 +201,7 @@ impl Host {
         let Remote {
             token_file, read, ..
         } = &self.remote;
-        let (from, token) = match (read.get(), token_file, self.variable("PALISADE_TOKEN")) {
+        let (source, token) = match (read.get(), token_file, self.variable("PALISADE_TOKEN")) {
             (Some(token), _, _) => return Ok(Some(token.clone())),
             (None, Some(file), _)
                 if file.to_string_lossy().starts_with("plsd_") && !file.exists() =>
@@ -224,7 +225,7 @@ impl Host {
             .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
         {
             return Err(Failure::Usage(format!(
-                "{from} does not hold an API token: one word that begins with plsd_"
+                "{source} does not hold an API token: one word that begins with plsd_"
             )));
         }
         Ok(Some(read.get_or_init(|| token).clone()))

@@ -122,14 +122,15 @@ pub fn update(
 
 fn read(path: &Path) -> Result<String, Failure> {
     let mut bytes = Vec::new();
-    let most = MAX_FILE_BYTES as u64 + 1;
+    let read_limit = MAX_FILE_BYTES as u64 + 1;
     let (name, read) = match path == Path::new("-") {
         true => (
             "standard input".to_owned(),
-            io::stdin().take(most).read_to_end(&mut bytes),
+            io::stdin().take(read_limit).read_to_end(&mut bytes),
         ),
         false => {
-            let read = File::open(path).and_then(|file| file.take(most).read_to_end(&mut bytes));
+            let read =
+                File::open(path).and_then(|file| file.take(read_limit).read_to_end(&mut bytes));
             (path.display().to_string(), read)
         }
     };
@@ -217,12 +218,12 @@ fn warnings(Licensing { license, hosts }: &Licensing) -> Vec<String> {
         LicenseState::Valid | LicenseState::Other(_) => None,
     };
     let limit = u64::from(license.host_limit);
-    let over = (limit < *hosts as u64).then(|| {
+    let over_limit = (limit < *hosts as u64).then(|| {
         format!("the cluster has {hosts} hosts and the host limit is {limit}, so no host can join")
     });
     expiry
         .into_iter()
-        .chain(over)
+        .chain(over_limit)
         .map(|warning| format!("{warning}; protection goes on"))
         .collect()
 }
@@ -270,7 +271,7 @@ mod tests {
     #[test]
     fn a_near_end_and_too_many_hosts_are_warnings() {
         assert_eq!(warnings(&answer("valid", 2)), [""; 0]);
-        for (state, hosts, said) in [
+        for (state, hosts, expected) in [
             ("valid", 3, "has 3 hosts and the host limit is 2"),
             (
                 "expiring",
@@ -290,7 +291,7 @@ mod tests {
         ] {
             let found = warnings(&answer(state, hosts));
             assert!(
-                matches!(&found[..], [one] if one.contains(said)),
+                matches!(&found[..], [warning] if warning.contains(expected)),
                 "{found:?}"
             );
         }

@@ -213,12 +213,12 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
     if note.chars().count() > Text::MAX_NOTE {
         eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
     }
-    let becomes = match list {
+    let effect = match list {
         AddressList::Allow => "is never dropped",
         AddressList::Deny => "is dropped on every host",
     };
     for network in networks {
-        println!("{network} {becomes}");
+        println!("{network} {effect}");
     }
     Ok(())
 }
@@ -230,8 +230,8 @@ fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
         within: _,
         host,
     } = arguments;
-    for some in networks.chunks(MAX_BATCH) {
-        let items = some
+    for batch in networks.chunks(MAX_BATCH) {
+        let items = batch
             .iter()
             .map(|network| PostRemovedItem {
                 network: network.to_string(),
@@ -247,7 +247,7 @@ fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
             &format!("/lists/{}/remove", list.name()),
             &body,
         )?;
-        for network in some {
+        for network in batch {
             println!("{network} is removed from the {}list", list.name());
         }
     }
@@ -328,12 +328,12 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     let unreadable =
         |error: &dyn std::fmt::Display| Failure::Usage(format!("read {}: {error}", file.display()));
     let mut bytes = Vec::new();
-    let mut take =
+    let mut read_limited =
         |source: &mut dyn Read| source.take(LARGEST_FILE as u64 + 1).read_to_end(&mut bytes);
     let read = if file == Path::new("-") {
-        take(&mut std::io::stdin())
+        read_limited(&mut std::io::stdin())
     } else {
-        File::open(file).and_then(|mut file| take(&mut file))
+        File::open(file).and_then(|mut file| read_limited(&mut file))
     };
     read.map_err(|error| unreadable(&error))?;
     if bytes.len() > LARGEST_FILE {
@@ -369,7 +369,7 @@ fn report(answer: &Imported) -> Vec<String> {
     } = answer;
     let would = if answer.dry_run { "would be " } else { "" };
     let counts = left_out_counts(answer);
-    let all: usize = counts.iter().map(|(count, _)| count).sum();
+    let left_out_total: usize = counts.iter().map(|(count, _)| count).sum();
     let kinds = counts.iter().filter(|(count, _)| *count > 0);
     let why = kinds
         .map(|(count, why)| format!("{count} {why}"))
@@ -386,20 +386,21 @@ fn report(answer: &Imported) -> Vec<String> {
         .map(|form| format!("; read as {form}"))
         .unwrap_or_default();
     let mut lines = vec![format!(
-        "{new} {would}added, {changed} {would}changed, {unchanged} unchanged, {all} left out{why}{form}"
+        "{new} {would}added, {changed} {would}changed, {unchanged} unchanged, {left_out_total} left out{why}{form}"
     )];
-    for same in left_out.chunk_by(|one, next| one.reason == next.reason) {
-        let more = if same.len() > 1 {
-            format!(" and {} more", same.len() - 1)
+    for same_reason in left_out.chunk_by(|one, next| one.reason == next.reason) {
+        let more = if same_reason.len() > 1 {
+            format!(" and {} more", same_reason.len() - 1)
         } else {
             String::new()
         };
         lines.extend(
-            same.first()
+            same_reason
+                .first()
                 .map(|first| format!("  line {}{more}: {}", first.line, first.reason)),
         );
     }
-    let more = all.saturating_sub(left_out.len());
+    let more = left_out_total.saturating_sub(left_out.len());
     if more > 0 {
         lines.push(format!("  and {more} more"));
     }

@@ -228,12 +228,14 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
         Some(path) => Some(read_secret_file(path)?),
         None => set.password_stdin.then(secret::password).transpose()?,
     };
-    let usual = if *port == Some(465) {
+    let default_encryption = if *port == Some(465) {
         Encryption::Tls
     } else {
         Encryption::StartTls
     };
-    let encryption = encryption.as_deref().map_or(usual, Encryption::from);
+    let encryption = encryption
+        .as_deref()
+        .map_or(default_encryption, Encryption::from);
     let port = port.unwrap_or(match encryption {
         Encryption::Tls => 465,
         Encryption::StartTls => 587,
@@ -266,11 +268,11 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
 }
 
 fn read_secret_file(path: &Path) -> Result<String, Failure> {
-    let unusable =
+    let read_error =
         |why: String| Failure::Usage(format!("read the secret from {}: {why}", path.display()));
-    let text = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    let text = config::text_file::read(path).map_err(|error| read_error(error.to_string()))?;
     if text.len() as u64 > LONGEST_SECRET_FILE {
-        return Err(unusable(format!(
+        return Err(read_error(format!(
             "it has more than {LONGEST_SECRET_FILE} bytes"
         )));
     }
@@ -324,11 +326,11 @@ pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
     Ok(())
 }
 
-fn preview_base_path(what: &str) -> &'static str {
-    if what.parse::<u64>().is_ok() {
+fn preview_base_path(mail_name: &str) -> &'static str {
+    if mail_name.parse::<u64>().is_ok() {
         "/outbox"
-    } else if ["today", "yesterday"].contains(&what)
-        || what.starts_with(|first: char| first.is_ascii_digit())
+    } else if ["today", "yesterday"].contains(&mail_name)
+        || mail_name.starts_with(|first: char| first.is_ascii_digit())
     {
         "/mail/summaries"
     } else {

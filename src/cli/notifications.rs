@@ -106,8 +106,8 @@ fn set(
         host,
     }: &Set,
 ) -> Result<(), Failure> {
-    let recipients = recipients.as_ref().map(|typed| {
-        let addresses = typed
+    let recipients = recipients.as_ref().map(|lists| {
+        let addresses = lists
             .iter()
             .flat_map(|list| list.split([',', ';']))
             .map(str::trim);
@@ -140,27 +140,33 @@ fn set(
 }
 
 fn show(host: &Host) -> Result<(), Failure> {
-    let set: Received<Notifications> = requests::get(host, "/notifications")?;
-    output::merge(&set);
-    let daily = if set.daily_summary {
-        &set.daily_at
+    let settings: Received<Notifications> = requests::get(host, "/notifications")?;
+    output::merge(&settings);
+    let daily = if settings.daily_summary {
+        &settings.daily_at
     } else {
         "off"
     };
-    let console = if set.console_url.is_empty() {
+    let console = if settings.console_url.is_empty() {
         "auto"
     } else {
-        &set.console_url
+        &settings.console_url
     };
-    println!("enabled: {}", switch(set.enabled));
-    println!("recipients: {}", plain(&joined(&set.recipients, "none")));
-    println!("each attack: {}\ndaily: {daily}", switch(set.each_attack));
+    println!("enabled: {}", switch(settings.enabled));
+    println!(
+        "recipients: {}",
+        plain(&joined(&settings.recipients, "none"))
+    );
+    println!(
+        "each attack: {}\ndaily: {daily}",
+        switch(settings.each_attack)
+    );
     println!(
         "time zone: {}\nconsole url: {}",
-        plain(&set.time_zone),
+        plain(&settings.time_zone),
         plain(console)
     );
-    if !set.has_mail_server {
+    if !settings.has_mail_server {
         eprintln!("warning: no mail is sent until `palisade mail set` names a server");
     }
     Ok(())

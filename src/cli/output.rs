@@ -183,9 +183,9 @@ fn as_array(lines: &[u8], printed: &mut Printed) -> Vec<u8> {
             Printed::Items => b",\n",
             Printed::PartOfItem => b"",
         });
-        let whole = part.strip_suffix(b"\n");
-        bytes.extend_from_slice(whole.unwrap_or(part));
-        *printed = if whole.is_some() {
+        let complete_line = part.strip_suffix(b"\n");
+        bytes.extend_from_slice(complete_line.unwrap_or(part));
+        *printed = if complete_line.is_some() {
             Printed::Items
         } else {
             Printed::PartOfItem
@@ -220,13 +220,13 @@ pub fn set(name: &str, value: &impl Serialize) {
 pub fn push(name: &str, object: &impl Serialize) {
     update(|result| {
         let new = json!(object);
-        if let Value::Array(all) = result.entry(name).or_insert_with(|| json!([])) {
-            match all
+        if let Value::Array(items) = result.entry(name).or_insert_with(|| json!([])) {
+            match items
                 .iter_mut()
                 .find(|old| new.get("id").is_some_and(|id| old.get("id") == Some(id)))
             {
                 Some(old) => *old = new,
-                None => all.push(new),
+                None => items.push(new),
             }
         }
     });

@@ -91,8 +91,8 @@ pub fn or_never(time: Option<&Time>) -> String {
 }
 
 /// A number with its noun, such as `1 attack` or `2 attacks`.
-pub fn counted(count: u64, one: &str, many: &str) -> String {
-    format!("{count} {}", if count == 1 { one } else { many })
+pub fn counted(count: u64, singular: &str, plural: &str) -> String {
+    format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
 /// Escapes the characters in untrusted text that could control a terminal or deceive a reader.

@@ -113,24 +113,24 @@ impl Extent {
     }
 
     /// Describes the amount done and, if the work is advancing, the rate and the time left.
-    fn describe(self, unit: Unit, per_second: u64, left: Duration) -> String {
+    fn describe(self, unit: Unit, per_second: u64, time_left: Duration) -> String {
         let (amount, noun): (fn(u64) -> String, _) = match unit {
             Unit::Bytes => (format_bytes, ""),
             Unit::Entries => (|count| count.to_string(), " entries"),
         };
-        let of = self
+        let total_suffix = self
             .total()
             .map(|total| format!(" of {}", amount(total)))
             .unwrap_or_default();
-        let mut words = format!("{}{of}{noun}", amount(self.done));
+        let mut text = format!("{}{total_suffix}{noun}", amount(self.done));
         if per_second > 0 {
-            words.push_str(&format!(", {}/s", amount(per_second)));
-            words.extend(
+            text.push_str(&format!(", {}/s", amount(per_second)));
+            text.extend(
                 self.total()
-                    .map(|_| format!(", {} left", format_seconds(left.as_secs()))),
+                    .map(|_| format!(", {} left", format_seconds(time_left.as_secs()))),
             );
         }
-        words
+        text
     }
 }
 

@@ -47,28 +47,29 @@ pub struct ProjectionArguments {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::List(which) => {
-            TABLE.print(&items(&which.host)?, which.format);
+        Command::List(arguments) => {
+            TABLE.print(&items(&arguments.host)?, arguments.format);
             Ok(())
         }
-        Command::Rebuild(which) => rebuild(which),
+        Command::Rebuild(arguments) => rebuild(arguments),
     }
 }
 
-fn rebuild(which: &ProjectionArguments) -> Result<(), Failure> {
-    let Rebuilding { number } = requests::send_empty(&which.host, "POST", "/projections/rebuild")?;
+fn rebuild(arguments: &ProjectionArguments) -> Result<(), Failure> {
+    let Rebuilding { number } =
+        requests::send_empty(&arguments.host, "POST", "/projections/rebuild")?;
     // The channel carries nothing. Its receiver serves as a timer, since the project's lints forbid
     // sleeping.
     let (_sender, pause) = std::sync::mpsc::channel::<()>();
     let mut progress = Progress::new(Unit::Entries);
     loop {
-        let items = items(&which.host)?;
+        let items = items(&arguments.host)?;
         if items
             .iter()
             .all(|item| number <= item.last_rebuild.as_ref().map_or(0, |last| last.number))
         {
             drop(progress);
-            TABLE.print(&items, which.format);
+            TABLE.print(&items, arguments.format);
             return verdict(&items);
         }
         if let Some(done) = items
@@ -79,7 +80,8 @@ fn rebuild(which: &ProjectionArguments) -> Result<(), Failure> {
             let total = items.iter().map(|item| item.applied).max();
             progress.show("rebuilding", Extent { done, total });
         }
-        let _over = pause.recv_timeout(POLL_EVERY);
+        // This always times out, since nothing is sent.
+        let _ = pause.recv_timeout(POLL_EVERY);
     }
 }
 
@@ -88,12 +90,14 @@ fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
     let ended = items
         .iter()
         .filter_map(|item| Some((item, item.last_rebuild.as_ref()?)));
-    let with = |outcome: RebuildOutcome| {
-        let with = ended.clone().filter(|(_, last)| last.outcome == outcome);
-        with.map(|(item, _)| label(item)).collect::<Vec<_>>()
+    let labels_with_outcome = |outcome: RebuildOutcome| {
+        let labels_with_outcome = ended.clone().filter(|(_, last)| last.outcome == outcome);
+        labels_with_outcome
+            .map(|(item, _)| label(item))
+            .collect::<Vec<_>>()
     };
-    let failed = with(RebuildOutcome::Failed);
-    let differed = with(RebuildOutcome::Differed);
+    let failed = labels_with_outcome(RebuildOutcome::Failed);
+    let differed = labels_with_outcome(RebuildOutcome::Differed);
     if !failed.is_empty() {
         let detail = ended
             .map(|(_, last)| last.detail.as_str())

@@ -71,14 +71,14 @@ pub fn confirm_harm() {
 /// with the confirmation. That way only routes that know the parameter get it.
 fn confirming(
     path: &str,
-    requests: impl Fn(&str) -> Result<Answer, Failure>,
+    send_to: impl Fn(&str) -> Result<Answer, Failure>,
 ) -> Result<Answer, Failure> {
-    let answer = requests(path)?;
+    let answer = send_to(path)?;
     if !IS_CONFIRMED.load(Ordering::Relaxed) || answer.body.get("harm").is_none() {
         return Ok(answer);
     }
     let separator = if path.contains('?') { '&' } else { '?' };
-    requests(&format!("{path}{separator}confirm=true"))
+    send_to(&format!("{path}{separator}confirm=true"))
 }
 
 /// Sends a change. Its answer becomes a part of the command's result; with `IgnoredAny` as `T` it
@@ -118,9 +118,9 @@ pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>
 ) -> Result<Written, Failure> {
     let mut round = 1;
     loop {
-        let shown = block_on(host.client()?.ask("GET", read_path, None))?;
-        let tag = shown.tag;
-        let body = request(&edit(read(shown)?)?)?;
+        let current = block_on(host.client()?.ask("GET", read_path, None))?;
+        let tag = current.tag;
+        let body = request(&edit(read(current)?)?)?;
         let version = tag.context("the host's answer has no ETag")?;
         let answer = confirming(path, |path| {
             block_on(

@@ -21,7 +21,7 @@ const LONGEST: u64 = 4_096;
 
 /// Reads the secret called `name` from `file`, or from standard input if `file` is `None` or `-`.
 pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
-    let (from, read) = match file.filter(|path| *path != Path::new("-")) {
+    let (source, read) = match file.filter(|path| *path != Path::new("-")) {
         Some(path) => (path.display().to_string(), from_file(path)),
         None if io::stdin().is_terminal() => (
             "the terminal".to_owned(),
@@ -29,7 +29,7 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
         ),
         None => ("standard input".to_owned(), piped().and_then(first_line)),
     };
-    read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
+    read.map_err(|error| Failure::Usage(format!("read the {name} from {source}: {error}")))
 }
 
 /// Reads a password from standard input. Leading and trailing spaces are kept, as in the console.
@@ -63,7 +63,7 @@ fn from_file(path: &Path) -> io::Result<String> {
 pub fn warn_if_readable_by_others(path: &Path) {
     if path
         .metadata()
-        .is_ok_and(|found| found.permissions().mode() & 0o044 != 0)
+        .is_ok_and(|metadata| metadata.permissions().mode() & 0o044 != 0)
     {
         eprintln!("warning: other users can read {}", path.display());
     }

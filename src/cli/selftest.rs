@@ -55,8 +55,8 @@ pub fn run(
 async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>, Failure> {
     let host = match host {
         None => None,
-        Some(wanted) => Some(id_of(
-            wanted,
+        Some(id_or_name) => Some(id_of(
+            id_or_name,
             &requests::read(client.ask("GET", "/cluster", None).await?)?,
         )?),
     };
@@ -66,9 +66,9 @@ async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>,
         || "/selftest".to_owned(),
         |host| format!("/selftest?host={host}"),
     );
-    let mut every = tokio::time::interval(POLL_EVERY);
+    let mut ticker = tokio::time::interval(POLL_EVERY);
     for _ in 0..MAX_POLLS {
-        every.tick().await;
+        ticker.tick().await;
         let test: Received<SelfTest> = requests::read(client.ask("GET", &path, None).await?)?;
         if !test.running {
             return Ok(test);
@@ -80,15 +80,15 @@ async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>,
 }
 
 /// The id of the host with this id or name.
-fn id_of(wanted: &str, cluster: &Cluster) -> Result<String, Failure> {
+fn id_of(id_or_name: &str, cluster: &Cluster) -> Result<String, Failure> {
     let hosts = cluster.hosts.iter();
     let found = hosts
         .clone()
-        .find(|host| host.name == wanted || host.id == wanted);
+        .find(|host| host.name == id_or_name || host.id == id_or_name);
     found.map(|host| host.id.clone()).ok_or_else(|| {
         let names: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();
         Failure::Usage(format!(
-            "'{wanted}' is not the id or name of a host; the hosts are {}",
+            "'{id_or_name}' is not the id or name of a host; the hosts are {}",
             names.join(", ")
         ))
     })

@@ -235,20 +235,20 @@ fn webhook(
 }
 
 fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
-    let wanted = if url == "off" { "" } else { url };
-    let shown =
+    let new_url = if url == "off" { "" } else { url };
+    let shortened_url =
         projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
     change(
         host,
-        |patch| patch.webhook = Some(wanted.to_owned()),
-        &format!("webhook: {shown}"),
+        |patch| patch.webhook = Some(new_url.to_owned()),
+        &format!("webhook: {shortened_url}"),
     )?;
     // Only a host's own configuration says where it may connect, so only a local host can be
     // checked here. The host also raises an alert.
     if !host.is_remote()
-        && !wanted.is_empty()
+        && !new_url.is_empty()
         && let Some(reason) =
-            actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)
+            actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(new_url)
     {
         eprintln!("warning: the webhook will get no incidents: {reason}");
     }
@@ -306,9 +306,9 @@ fn to_countries(
         ..FirewallSettingsPatch::default()
     };
     requests::send::<IgnoredAny>(host, "PATCH", path, &patch)?;
-    let now: Countries = requests::get(host, PATH)?;
-    output::merge(&now);
-    println!("geo: {}", countries_of(&now.geo));
+    let current: Countries = requests::get(host, PATH)?;
+    output::merge(&current);
+    println!("geo: {}", countries_of(&current.geo));
     Ok(())
 }
 
@@ -517,15 +517,15 @@ mod tests {
 
     #[test]
     fn a_trial_says_how_long_it_takes_and_how_to_end_it() {
-        let said = countries_of(&GeoProtection {
+        let text = countries_of(&GeoProtection {
             confirm_seconds: Some(117),
             ..geo("allow", &["PL"])
         });
         assert!(
-            said.starts_with("allow PL (on trial for 117 s more: "),
-            "{said}"
+            text.starts_with("allow PL (on trial for 117 s more: "),
+            "{text}"
         );
-        assert!(said.contains("`palisade settings confirm`"), "{said}");
+        assert!(text.contains("`palisade settings confirm`"), "{text}");
     }
 
     #[test]

@@ -53,10 +53,10 @@ struct Outcome {
 }
 
 impl Outcome {
-    fn changed(&mut self, what: impl Into<String>) {
-        let what = what.into();
-        println!("{}", print::plain(&what));
-        self.changes.push(what);
+    fn changed(&mut self, description: impl Into<String>) {
+        let description = description.into();
+        println!("{}", print::plain(&description));
+        self.changes.push(description);
     }
 
     fn set(&mut self, member: &str, value: impl ToString) {
@@ -89,12 +89,13 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     if let Some(folder) = &arguments.from {
         return install(&installation, folder);
     }
-    let given = &arguments.given;
-    if given.witness && (given.needs_service() || arguments::wanted(&given.devices).is_some()) {
+    let options = &arguments.given;
+    if options.witness && (options.needs_service() || arguments::wanted(&options.devices).is_some())
+    {
         let advice = "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
         return Err(Failure::Usage(advice.to_owned()));
     }
-    let prompter = Prompter::of(given);
+    let prompter = Prompter::of(options);
     if prompter == Prompter::Piped {
         let staging = installation.prepare()?;
         let identity = Identity::ask(arguments, prompter, || Ok(None))?;
@@ -102,21 +103,21 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         return install(&installation, &staging);
     }
     let mut outcome = Outcome::default();
-    let ended = output::aside(|| match why_no_service(arguments) {
-        None if given.witness => witness(arguments, &installation, &mut outcome),
+    let result = output::aside(|| match why_no_service(arguments) {
+        None if options.witness => witness(arguments, &installation, &mut outcome),
         None => whole_host(arguments, &installation, &mut outcome),
         Some(reason) if arguments.given.needs_service() => Err(Failure::Refused(format!(
             "{reason}, so setup only writes the host's files; leave out the options for servers and for the first host"
         ))),
         Some(_) => only_files(arguments, &installation, &mut outcome),
     });
-    if ended.is_ok() && outcome.changes.is_empty() {
+    if result.is_ok() && outcome.changes.is_empty() {
         println!("Nothing was changed.");
     }
     output::merge(&outcome.members);
     output::set("changed", &!outcome.changes.is_empty());
     output::set("changes", &outcome.changes);
-    ended
+    result
 }
 
 fn why_no_service(arguments: &Arguments) -> Option<&'static str> {
@@ -154,7 +155,7 @@ fn witness(
     installation: &Installation,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    let _alone = machine::lock()?;
+    let _setup_lock = machine::lock()?;
     let is_new = !is_set_up(arguments, installation, outcome)?;
     if is_new {
         let staging = installation.prepare()?;
@@ -191,33 +192,33 @@ fn whole_host(
     installation: &Installation,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    let given = &arguments.given;
+    let options = &arguments.given;
     let prompter = Prompter::of(&arguments.given);
-    let _alone = machine::lock()?;
+    let _setup_lock = machine::lock()?;
     bridge::undo_unconfirmed(outcome)?;
     let mut bridge = None;
-    let new = if is_set_up(arguments, installation, outcome)? {
-        bridge = bridge::choose(given, prompter, bridge::Proposal::None)?;
+    let new_host = if is_set_up(arguments, installation, outcome)? {
+        bridge = bridge::choose(options, prompter, bridge::Proposal::None)?;
         None
     } else {
         let staging = installation.prepare()?;
         let identity = Identity::ask(arguments, prompter, || {
-            bridge = bridge::choose(given, prompter, bridge::Proposal::Uplink)?;
+            bridge = bridge::choose(options, prompter, bridge::Proposal::Uplink)?;
             Ok(bridge.as_ref().map(|bridge| bridge.name().to_owned()))
         })?;
         Some((identity, staging))
     };
     // For a new host, ask for the disks before anything changes. An existing host may have a pool,
     // which only the running host knows.
-    let disks = new
+    let disks = new_host
         .as_ref()
-        .map(|_| pool::choose(given, prompter))
+        .map(|_| pool::choose(options, prompter))
         .transpose()?;
-    first_host::check(given, bridge.as_ref())?;
+    first_host::check(options, bridge.as_ref())?;
     bridge
         .iter()
         .try_for_each(|bridge| bridge.make(prompter, outcome))?;
-    if let Some((identity, staging)) = new {
+    if let Some((identity, staging)) = new_host {
         machine::write(
             Path::new(UNFINISHED),
             "`palisade setup` finishes this host.\n",
@@ -232,8 +233,8 @@ fn whole_host(
     let host = Host::local(installation.configuration());
     start(&config, &host, outcome)?;
     if !is_witness(&host)? {
-        pool::make(disks, given, &host, outcome)?;
-    } else if arguments::wanted(&given.erase_disks).is_some() {
+        pool::make(disks, options, &host, outcome)?;
+    } else if arguments::wanted(&options.erase_disks).is_some() {
         return Err(Failure::Refused(
             "this host is a witness, which has no pool".to_owned(),
         ));
@@ -244,14 +245,14 @@ fn whole_host(
         first_host::take_time_zone(&host, outcome)?;
     }
     home::take(
-        given,
+        options,
         prompter,
         is_first && Path::new(UNFINISHED).exists(),
         &host,
         outcome,
     )?;
     first_host::Steps {
-        given,
+        given: options,
         prompter,
         host: &host,
         outcome,
@@ -264,7 +265,7 @@ fn whole_host(
         if is_first {
             first_host::print_first_sign_in(&host, outcome)?;
         }
-        let invited = given
+        let invited = options
             .invite
             .unwrap_or(if is_first { USUAL_INVITED } else { 0 });
         if invited > 0 {
@@ -315,7 +316,7 @@ fn load(installation: &Installation, outcome: &mut Outcome) -> Result<Config, Fa
 fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
     if !["is-enabled", "is-active"]
         .iter()
-        .all(|is| machine::succeeds("systemctl", &[is, UNIT]))
+        .all(|query| machine::succeeds("systemctl", &[query, UNIT]))
     {
         let mut findings = check::findings(config);
         if !findings.iter().any(|finding| finding.health == Health::Bad) {

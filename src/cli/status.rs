@@ -91,16 +91,16 @@ const HOSTS: Table<ClusterHost, 5> = Table {
 };
 
 pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
-    let facts = StatusResponses::ask(host)?;
+    let responses = StatusResponses::ask(host)?;
     match format {
         Format::Text => {
-            for line in &facts.lines() {
+            for line in &responses.lines() {
                 println!("{line}");
             }
         }
-        Format::Json => output::document(&facts.json()?),
+        Format::Json => output::document(&responses.json()?),
     }
-    cluster::verdict(&facts.cluster)
+    cluster::verdict(&responses.cluster)
 }
 
 /// Fetches a path without warning that the host is behind, since the first answer has already done
@@ -213,9 +213,9 @@ impl StatusResponses {
             String::new(),
         ]);
         lines.extend(self.answers());
-        let needs = alerts::lines(&self.alerts);
+        let attention_lines = alerts::lines(&self.alerts);
         lines.push(
-            if needs.is_empty() {
+            if attention_lines.is_empty() {
                 "Nothing needs attention."
             } else {
                 "Needs attention:"
@@ -223,12 +223,12 @@ impl StatusResponses {
             .to_owned(),
         );
         lines.extend(
-            needs
+            attention_lines
                 .iter()
                 .take(MAX_SHOWN)
-                .map(|need| format!("- {}", plain(need))),
+                .map(|line| format!("- {}", plain(line))),
         );
-        if let more @ 1.. = needs.len().saturating_sub(MAX_SHOWN) {
+        if let more @ 1.. = attention_lines.len().saturating_sub(MAX_SHOWN) {
             lines.push(format!("- {more} more: `palisade alerts` has all"));
         }
         lines
@@ -237,22 +237,22 @@ impl StatusResponses {
     /// The summary lines that the console's overview also shows, once there is something to
     /// summarise.
     fn answers(&self) -> Vec<String> {
-        let judged = |overview: &&Overview| {
+        let has_verdict = |overview: &&Overview| {
             ![OverviewAnswer::Nothing, OverviewAnswer::default()].contains(&overview.answers.phones)
         };
-        let Some(Overview { answers, .. }) = self.overview.as_ref().filter(judged) else {
+        let Some(Overview { answers, .. }) = self.overview.as_ref().filter(has_verdict) else {
             return Vec::new();
         };
-        let all = [
+        let questions = [
             ("Do the phones work?", &answers.phones),
             ("Would we survive each host?", &answers.hosts),
             ("Are the backups good?", &answers.backups),
             ("Do alerts reach somebody?", &answers.alerts),
         ];
-        let asked = all
+        let answered = questions
             .into_iter()
             .filter(|(_, answer)| **answer != OverviewAnswer::Nothing);
-        let lines = asked.map(|(question, answer)| {
+        let lines = answered.map(|(question, answer)| {
             format!("{question:29}{}", plain(&answer.as_str().replace('_', " ")))
         });
         lines.chain([String::new()]).collect()
@@ -261,10 +261,10 @@ impl StatusResponses {
     /// The screen's first line. A silent host counts neither as dropping nor as not dropping.
     fn headline(&self) -> String {
         let protecting = || self.hosts().iter().filter(|host| !host.witness);
-        let all = protecting().count();
+        let host_count = protecting().count();
         let dropping = self.dropping();
         let silent = protecting().filter(|host| !is_heard(host)).count();
-        let hosts = counted(all as u64, "host", "hosts");
+        let hosts = counted(host_count as u64, "host", "hosts");
         let bypassed = protecting().filter(|host| self.is_bypassed(host)).count();
         if dropping + silent + bypassed == 0 {
             return "Nothing is dropped: no host enforces the blocks.".to_owned();
@@ -305,15 +305,19 @@ impl StatusResponses {
         let serving = services
             .clone()
             .filter(|service| service.state != ServiceState::Unknown);
-        let sum = |value: fn(&Service) -> Option<u32>, one, many| {
+        let sum = |value: fn(&Service) -> Option<u32>, singular, plural| {
             let counts = Vec::from_iter(services.clone().filter_map(value).map(u64::from));
             let at_least = if serving.clone().any(|service| value(service).is_none()) {
                 "at least "
             } else {
                 ""
             };
-            (!counts.is_empty())
-                .then(|| format!("; {at_least}{}", counted(counts.iter().sum(), one, many)))
+            (!counts.is_empty()).then(|| {
+                format!(
+                    "; {at_least}{}",
+                    counted(counts.iter().sum(), singular, plural)
+                )
+            })
         };
         let numbers = [
             sum(|service| service.phones, "phone", "phones"),
@@ -341,12 +345,15 @@ impl StatusResponses {
                     let state = plain(run.state.as_str()).replace('_', " ");
                     format!("last run {}: {state}", or_never(Some(&run.started_at)))
                 });
-        let all = counted(
+        let server_count = counted(
             self.servers.as_ref().map_or(0, Vec::len) as u64,
             "server",
             "servers",
         );
-        format!("{} of {all} in an active job; {last}", covered.len())
+        format!(
+            "{} of {server_count} in an active job; {last}",
+            covered.len()
+        )
     }
 
     /// The free space for servers and backups, and the host that has the smallest share left.
@@ -364,7 +371,7 @@ impl StatusResponses {
         let shares = sizes
             .iter()
             .map(|(free, total, host)| (free.saturating_mul(100) / total, host));
-        let Some((least, host)) = shares.min() else {
+        let Some((least_free_percent, host)) = shares.min() else {
             return if pools.count() == 0 {
                 "no storage for servers"
             } else {
@@ -375,7 +382,7 @@ impl StatusResponses {
         let free = sizes.iter().map(|size| size.0).sum();
         let total = sizes.iter().map(|size| size.1).sum();
         format!(
-            "{} free of {}; least on {}: {least} %",
+            "{} free of {}; least on {}: {least_free_percent} %",
             format_bytes(free),
             format_bytes(total),
             plain(host)

@@ -27,20 +27,20 @@ pub fn all_pages<T: DeserializeOwned>(
 
 /// The items of all pages of a list that `get` fetches with the query of each page.
 pub fn pages<T>(get: impl Fn(&str) -> Result<List<T>, Failure>) -> Result<Vec<T>, Failure> {
-    let mut all = Vec::new();
-    each_page(get, |items| all.extend(items))?;
-    Ok(all)
+    let mut all_items = Vec::new();
+    each_page(get, |items| all_items.extend(items))?;
+    Ok(all_items)
 }
 
 /// Fetches the pages of a list, and passes each to a callback.
 fn each_page<T>(
     get: impl Fn(&str) -> Result<List<T>, Failure>,
-    mut take: impl FnMut(Vec<T>),
+    mut on_page: impl FnMut(Vec<T>),
 ) -> Result<(), Failure> {
     for page in 1..=MAX_PAGES {
         let items = get(&format!("per={PER_PAGE}&page={page}"))?.items;
         let is_last = items.len() < PER_PAGE;
-        take(items);
+        on_page(items);
         if is_last {
             break;
         }
@@ -54,13 +54,13 @@ pub fn each_item<T: DeserializeOwned>(
     host: &Host,
     path: &str,
     limit: Option<u64>,
-    mut take: impl FnMut(&T),
+    mut on_item: impl FnMut(&T),
 ) -> Result<u64, Failure> {
-    let mut left = limit
+    let mut remaining = limit
         .and_then(|limit| usize::try_from(limit).ok())
         .unwrap_or(usize::MAX);
     // Later pages show the list as of the first one, so that no row is shown twice.
-    let per = left.min(PER_PAGE);
+    let per = remaining.min(PER_PAGE);
     let mut page = 1_usize;
     let mut as_of = String::new();
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -73,11 +73,11 @@ pub fn each_item<T: DeserializeOwned>(
         // One warning that the host is behind is enough.
         let behind = if page == 1 { answer.behind } else { None };
         let list: List<T> = requests::read(Answer { behind, ..answer })?;
-        for item in list.items.iter().take(left) {
-            take(item);
+        for item in list.items.iter().take(remaining) {
+            on_item(item);
         }
-        left = left.saturating_sub(per);
-        if left == 0 || list.total <= page.saturating_mul(per) {
+        remaining = remaining.saturating_sub(per);
+        if remaining == 0 || list.total <= page.saturating_mul(per) {
             return Ok(list.total as u64);
         }
         page += 1;
@@ -140,12 +140,12 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         noun: &str,
         name: &str,
     ) -> Result<T, Failure> {
-        let is_meant = |item: &Received<T>| {
+        let has_name = |item: &Received<T>| {
             (self.row)(item)
                 .first()
                 .is_some_and(|candidate| candidate.eq_ignore_ascii_case(name))
         };
-        let item = items.into_iter().find(is_meant).ok_or_else(|| {
+        let item = items.into_iter().find(has_name).ok_or_else(|| {
             Failure::Refused(format!(
                 "there is no '{}'; `palisade {noun} list` shows the names",
                 plain(name)

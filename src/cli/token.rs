@@ -160,13 +160,17 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         networks: networks.clone(),
         seconds: *seconds,
     };
-    let ApiTokenCreated { token, shown, .. } = requests::send(
+    let ApiTokenCreated {
+        token,
+        shown: details,
+        ..
+    } = requests::send(
         host,
         "POST",
         &Owner::find(host, user.as_deref())?.tokens,
         &body,
     )?;
-    let [id, _, user, rights, _, expires, _] = row(&shown).map(|cell| plain(&cell));
+    let [id, _, user, rights, _, expires, _] = row(&details).map(|cell| plain(&cell));
     eprintln!(
         "created token {id} of {user} (rights: {rights}; expires: {expires}); it is shown only now"
     );
@@ -197,9 +201,9 @@ struct Owner {
 }
 
 impl Owner {
-    fn find(host: &Host, named: Option<&str>) -> Result<Self, Failure> {
+    fn find(host: &Host, requested_email: Option<&str>) -> Result<Self, Failure> {
         let caller = caller(host)?;
-        let email = match named.or(caller.as_deref()) {
+        let email = match requested_email.or(caller.as_deref()) {
             Some(email) => email.to_lowercase(),
             None => only_administrator(host)?,
         };
@@ -248,9 +252,9 @@ fn row(token: &ApiToken) -> [String; 7] {
         "the user's"
     }
     .to_owned();
-    for (word, limits) in [("in", &token.customers), ("from", &token.networks)] {
+    for (preposition, limits) in [("in", &token.customers), ("from", &token.networks)] {
         if !limits.is_empty() {
-            rights.push_str(&format!(" {word} {}", joined(limits, "")));
+            rights.push_str(&format!(" {preposition} {}", joined(limits, "")));
         }
     }
     let mut used = or_never(token.last_used.as_ref().map(|used| &used.at));

@@ -56,12 +56,12 @@ impl By {
     }
 
     fn path(self) -> String {
-        let below = if matches!(self, Self::Sources) {
+        let section = if matches!(self, Self::Sources) {
             "attacks"
         } else {
             "stats"
         };
-        format!("/{below}/{}", self.name())
+        format!("/{section}/{}", self.name())
     }
 }
 

@@ -78,8 +78,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 /// The cluster's status, if the caller may read it.
 fn cluster(host: &Host) -> Option<Cluster> {
     // Check the privilege first, since a refused read would be in the audit log.
-    let may = requests::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
-    may.then(|| requests::get(host, "/cluster").ok())?
+    let may_read_hosts =
+        requests::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
+    may_read_hosts.then(|| requests::get(host, "/cluster").ok())?
 }
 
 /// Warns if the log may lack sessions of other hosts.

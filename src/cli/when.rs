@@ -130,10 +130,10 @@ mod tests {
             );
             assert_eq!(Timestamp::parse(&exact(expected[1])), Some(expected[1]));
         }
-        for wrong in ["", "3", "ago", "01/02/2026", "tomorrow"] {
+        for input in ["", "3", "ago", "01/02/2026", "tomorrow"] {
             assert!(
-                read(wrong, now).unwrap_err().contains("such as yesterday"),
-                "{wrong}"
+                read(input, now).unwrap_err().contains("such as yesterday"),
+                "{input}"
             );
         }
     }

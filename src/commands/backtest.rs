@@ -50,18 +50,18 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let other = PolicyOverrides::read(&arguments.policy)?;
-    for key in other.ignored() {
+    let overrides = PolicyOverrides::read(&arguments.policy)?;
+    for key in overrides.ignored() {
         eprintln!("{key} is ignored: the log has no data to test it with");
     }
-    let compared = match &arguments.data {
-        Some(data) => offline(arguments, data, &other)?,
-        None => live(arguments, &other)?,
+    let result = match &arguments.data {
+        Some(data) => offline(arguments, data, &overrides)?,
+        None => live(arguments, &overrides)?,
     };
     match arguments.format {
-        Format::Json => output::document(&compared),
+        Format::Json => output::document(&result),
         Format::Text => {
-            for line in &lines(&compared) {
+            for line in &lines(&result) {
                 println!("{line}");
             }
         }
@@ -69,10 +69,16 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn live(arguments: &Arguments, other: &PolicyOverrides) -> Result<Received<Backtested>, Failure> {
+fn live(
+    arguments: &Arguments,
+    overrides: &PolicyOverrides,
+) -> Result<Received<Backtested>, Failure> {
     let host = &arguments.host;
-    let shown: FirewallSettings = requests::get(host, "/settings/firewall")?;
-    let wanted = request(&other.over(&judging(&shown), Timestamp::default())?, &shown);
+    let current: FirewallSettings = requests::get(host, "/settings/firewall")?;
+    let body = request(
+        &overrides.over(&judging(&current), Timestamp::default())?,
+        &current,
+    );
     let since = arguments
         .since
         .map(|since| format!("?since={since}"))
@@ -81,25 +87,25 @@ fn live(arguments: &Arguments, other: &PolicyOverrides) -> Result<Received<Backt
         host,
         "POST",
         &format!("/settings/firewall/preview{since}"),
-        &wanted,
+        &body,
     )
 }
 
 /// The host's settings that decide who is blocked; the others have their defaults.
-fn judging(shown: &FirewallSettings) -> Settings {
-    let rules = shown.rules.iter();
+fn judging(current: &FirewallSettings) -> Settings {
+    let rules = current.rules.iter();
     let modes = rules.filter_map(|(rule, mode)| {
         Some((Rule::from_name(rule)?, RuleMode::from_name(mode.as_str())?))
     });
     let modes = modes.filter(|(rule, mode)| *mode != RuleMode::standard(*rule));
-    let agents = shown
+    let agents = current
         .blocked_user_agents
         .iter()
         .map(|agent| Text::new(agent.as_bytes()));
     Settings {
-        bad_registrations_per_minute: shown.bad_registrations_per_minute,
-        block_seconds: shown.block_seconds.clone(),
-        block_threshold: shown.block_threshold,
+        bad_registrations_per_minute: current.bad_registrations_per_minute,
+        block_seconds: current.block_seconds.clone(),
+        block_threshold: current.block_threshold,
         blocked_user_agents: agents.collect(),
         rule_modes: modes.collect(),
         ..Settings::default()
@@ -107,7 +113,7 @@ fn judging(shown: &FirewallSettings) -> Settings {
 }
 
 /// The settings of `tried` that decide who is blocked, and the host's for the rest.
-fn request(tried: &Settings, shown: &FirewallSettings) -> PutFirewallSettings {
+fn request(tried: &Settings, current: &FirewallSettings) -> PutFirewallSettings {
     PutFirewallSettings {
         bad_registrations_per_minute: tried.bad_registrations_per_minute.into(),
         block_seconds: tried.block_seconds.clone(),
@@ -120,20 +126,20 @@ fn request(tried: &Settings, shown: &FirewallSettings) -> PutFirewallSettings {
         rules: Rule::ALL
             .map(|rule| (rule.name().into(), tried.mode_of(rule).name().into()))
             .into(),
-        ..PutFirewallSettings::keeping(shown)
+        ..PutFirewallSettings::keeping(current)
     }
 }
 
 fn offline(
     arguments: &Arguments,
     data: &Path,
-    other: &PolicyOverrides,
+    overrides: &PolicyOverrides,
 ) -> Result<Received<Backtested>, Failure> {
     let log = LogView::open(&StdDisk, data)
         .with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.since, "--since")?;
-    let judged = judge(&log, arguments.since, other)?;
-    Ok(api::offline::backtested(&judged.was, &judged.would, judged.since, judged.until).into())
+    let result = judge(&log, arguments.since, overrides)?;
+    Ok(api::offline::backtested(&result.was, &result.would, result.since, result.until).into())
 }
 
 struct BacktestResult {
@@ -146,17 +152,17 @@ struct BacktestResult {
 fn judge(
     log: &LogView<StdDisk>,
     since: Option<Until>,
-    other: &PolicyOverrides,
+    overrides: &PolicyOverrides,
 ) -> Result<BacktestResult, Failure> {
     let commit = log.hard_state().commit;
-    let mut judged = None::<BacktestResult>;
+    let mut result = None::<BacktestResult>;
     let saved = node::state::newest(log.history(), &[], |saved| {
         saved.last <= commit && since.is_some_and(|since| !since.is_reached(saved.last, saved.at))
     });
-    let mut before: Model = saved.map(|(_, state)| state.model).unwrap_or_default();
-    let mut settings = before.settings().clone();
+    let mut model: Model = saved.map(|(_, state)| state.model).unwrap_or_default();
+    let mut settings = model.settings().clone();
     let mut progress = Progress::new(Unit::Entries);
-    for entry in log.entries(before.applied().next()) {
+    for entry in log.entries(model.applied().next()) {
         let entry = entry.context("read an entry")?;
         progress.show(
             "reading the log",
@@ -172,29 +178,30 @@ fn judge(
         let envelope = verify::decode(&entry).with_context(|| format!("decode entry {index}"))?;
         let Some(envelope) = envelope else { continue };
         let at = envelope.accepted_at;
-        if judged.is_none() && since.is_none_or(|since| since.is_reached(index, at)) {
-            let would = Backtest::new(std::mem::take(&mut before), other.over(&settings, at)?);
-            judged = Some(BacktestResult {
+        if result.is_none() && since.is_none_or(|since| since.is_reached(index, at)) {
+            let backtest =
+                Backtest::new(std::mem::take(&mut model), overrides.over(&settings, at)?);
+            result = Some(BacktestResult {
                 was: Penalties::default(),
-                would,
+                would: backtest,
                 since: at,
                 until: at,
             });
         }
         let is_changed = fold_settings(&mut settings, &envelope);
-        match &mut judged {
-            None => before.evolve(index, &envelope),
-            Some(judged) => {
-                judged.was.note(&envelope);
-                judged.would.fold(index, &envelope);
-                judged.until = at;
+        match &mut result {
+            None => model.evolve(index, &envelope),
+            Some(result) => {
+                result.was.note(&envelope);
+                result.would.fold(index, &envelope);
+                result.until = at;
                 if is_changed {
-                    judged.would.set(other.over(&settings, at)?);
+                    result.would.set(overrides.over(&settings, at)?);
                 }
             }
         }
     }
-    judged.ok_or_else(|| {
+    result.ok_or_else(|| {
         Failure::Usage(
             "--since: the log has no entries after that time; use an earlier one".to_owned(),
         )
@@ -212,7 +219,7 @@ fn fold_settings(settings: &mut Settings, envelope: &Envelope) -> bool {
 }
 
 /// The result as sentences, and one line for each source.
-fn lines(found: &Backtested) -> Vec<String> {
+fn lines(result: &Backtested) -> Vec<String> {
     let Backtested {
         since: Time(since),
         until: Time(until),
@@ -220,12 +227,12 @@ fn lines(found: &Backtested) -> Vec<String> {
         erased,
         counts,
         ..
-    } = found;
+    } = result;
     let mut lines = vec![
         format!("{observations} observations from {since} to {until}"),
         format!(
             "blocked sources: {}, with this policy: {}",
-            found.blocked_now, found.blocked_then
+            result.blocked_now, result.blocked_then
         ),
     ];
     if *erased != 0 {
@@ -233,7 +240,7 @@ fn lines(found: &Backtested) -> Vec<String> {
             "{erased} older observations are erased and left out"
         ));
     }
-    if let Some(registered) = found.registered {
+    if let Some(registered) = result.registered {
         lines.push(format!(
             "of the sources below, {registered} registered here recently"
         ));
@@ -260,20 +267,20 @@ fn lines(found: &Backtested) -> Vec<String> {
             "would have been blocked less strictly",
         ),
     ] {
-        let named: Vec<String> = found
+        let source_lines: Vec<String> = result
             .items
             .iter()
             .filter(|item| item.change == change)
             .map(source)
             .collect();
-        if !named.is_empty() {
-            let more = if named.len() < count {
+        if !source_lines.is_empty() {
+            let more = if source_lines.len() < count {
                 ", some of them"
             } else {
                 ""
             };
             lines.push(format!("{count} {outcome}{more}:"));
-            lines.extend(named);
+            lines.extend(source_lines);
         }
     }
     lines

@@ -62,25 +62,25 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         .then(|| read(&arguments.against))
         .transpose()?;
     let format = arguments.format;
-    let mut ended = Ok(());
+    let mut overall_result = Ok(());
     for path in &arguments.files {
-        let played = match &second {
+        let file_result = match &second {
             None if arguments.calls => calls::list(path, format),
             None => play(path, first.clone(), |finding| {
                 print(finding, countries.as_ref(), format)
             })
-            .and_then(|played| summarize(path, format, played)),
+            .and_then(|file_result| summarize(path, format, file_result)),
             Some(second) => compare(path, &first, second, format),
         };
         // Continue with the next file after a damaged one. The last failure is returned, and the
         // others are printed here.
-        if played.is_err()
-            && let Err(earlier) = std::mem::replace(&mut ended, played)
+        if file_result.is_err()
+            && let Err(earlier) = std::mem::replace(&mut overall_result, file_result)
         {
             earlier.print();
         }
     }
-    ended
+    overall_result
 }
 
 /// The seed of the sensor's filter that proves source addresses. It need not be secret, since a
@@ -221,21 +221,21 @@ type Sanctioned = BTreeMap<IpAddr, (Sanction, Rule)>;
 
 /// Prints the sources that two policies treat differently.
 fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Result<(), Failure> {
-    let of = |policy: &Policy| -> Result<(Sanctioned, CaptureResult), Failure> {
+    let sanctions_under = |policy: &Policy| -> Result<(Sanctioned, CaptureResult), Failure> {
         let mut sanctioned = Sanctioned::new();
         let played = play(path, policy.clone(), |finding| {
             if let Finding::Attack(Verdict { observed, .. }) = finding {
                 let new = (observed.sanction, observed.rule);
-                let known = sanctioned.entry(observed.source).or_insert(new);
-                if known.0 < new.0 {
-                    *known = new;
+                let strongest = sanctioned.entry(observed.source).or_insert(new);
+                if strongest.0 < new.0 {
+                    *strongest = new;
                 }
             }
         })?;
         Ok((sanctioned, played))
     };
-    let (before, played) = of(first)?;
-    let (after, _) = of(second)?;
+    let (before, played) = sanctions_under(first)?;
+    let (after, _) = sanctions_under(second)?;
     let sources: BTreeSet<&IpAddr> = before.keys().chain(after.keys()).collect();
     let mut differences = 0;
     for source in sources {
@@ -276,8 +276,9 @@ fn print_difference(
     after: Option<&(Sanction, Rule)>,
     format: Format,
 ) {
-    let sanction = |held: Option<&(Sanction, Rule)>| held.map(|(sanction, _)| sanction.name());
-    let rule = |held: Option<&(Sanction, Rule)>| held.map(|(_, rule)| rule.name());
+    let sanction =
+        |outcome: Option<&(Sanction, Rule)>| outcome.map(|(sanction, _)| sanction.name());
+    let rule = |outcome: Option<&(Sanction, Rule)>| outcome.map(|(_, rule)| rule.name());
     match format {
         Format::Json => output::item(&json::Line::Difference {
             source,
@@ -287,7 +288,7 @@ fn print_difference(
             after_rule: rule(after),
         }),
         Format::Text => {
-            let text = |held| match (sanction(held), rule(held)) {
+            let text = |outcome| match (sanction(outcome), rule(outcome)) {
                 (Some(sanction), Some(rule)) => format!("{sanction} ({rule})"),
                 _ => "nothing".to_owned(),
             };
@@ -318,7 +319,7 @@ fn verdict_text(verdict: &Verdict) -> String {
     } else {
         ""
     };
-    let reach = match observed.scope {
+    let scope_text = match observed.scope {
         Scope::PortAtSystem(port) => format!("port {port} at {} only  ", observed.victim),
         Scope::AroundPhones => {
             format!(
@@ -330,7 +331,7 @@ fn verdict_text(verdict: &Verdict) -> String {
         Scope::Address | Scope::AddressPort(_) | Scope::Prefix(_) => String::new(),
     };
     format!(
-        "{}  {:<39} {:<8} {:<18} {:<10} {:<10} {:>6} s  packet {}  {reach}{agent}{mark}",
+        "{}  {:<39} {:<8} {:<18} {:<10} {:<10} {:>6} s  packet {}  {scope_text}{agent}{mark}",
         verdict.at,
         observed.source.to_string(),
         observed.attack.name(),
@@ -343,14 +344,14 @@ fn verdict_text(verdict: &Verdict) -> String {
 }
 
 /// Prints the last line of a file; fails if the file could not be read to its end.
-fn summarize(path: &Path, format: Format, played: CaptureResult) -> Result<(), Failure> {
+fn summarize(path: &Path, format: Format, result: CaptureResult) -> Result<(), Failure> {
     let CaptureResult {
         attacks,
         statistics,
         skipped_packets,
         elapsed,
         damage,
-    } = played;
+    } = result;
     let Statistics {
         packets,
         sip_messages,

@@ -76,43 +76,47 @@ pub(super) fn propose(
         .map(|(option, _)| option)
         .filter(|option| option.starts_with("--"));
     words.extend(option.map(OsString::from));
-    let (kept, begun) = last.split_at(last.rfind(['=', ',']).map_or(0, |place| place + 1));
-    let proposals = match wanted(program, &words, begun) {
+    let (fixed_prefix, partial_word) =
+        last.split_at(last.rfind(['=', ',']).map_or(0, |index| index + 1));
+    let proposals = match wanted(program, &words, partial_word) {
         Candidates::Words(words) => words,
         Candidates::Names(kind) => names::fetch(kind, &words),
         Candidates::File => return Err(Failure::Command(WANTS_FILE)),
     };
-    for word in proposals.iter().filter(|word| word.starts_with(begun)) {
-        println!("{kept}{word}");
+    for word in proposals
+        .iter()
+        .filter(|word| word.starts_with(partial_word))
+    {
+        println!("{fixed_prefix}{word}");
     }
     Ok(())
 }
 
 /// Undoes Bash's splitting of words at `=` and `:`. It drops each `=`, and rejoins the parts around
 /// `:`.
-fn rejoined(typed: &[OsString]) -> Vec<OsString> {
+fn rejoined(split_words: &[OsString]) -> Vec<OsString> {
     let mut words = Vec::<OsString>::new();
-    let mut is_open = false;
-    for (place, word) in typed.iter().enumerate() {
+    let mut follows_separator = false;
+    for (index, word) in split_words.iter().enumerate() {
         let follows_option = words
             .last()
             .is_some_and(|last| last.as_encoded_bytes().starts_with(b"--"));
-        let is_joint = word == ":" || word == "=" && !follows_option;
+        let is_separator = word == ":" || word == "=" && !follows_option;
         match words.last_mut() {
-            Some(last) if is_joint || is_open => last.push(word),
+            Some(last) if is_separator || follows_separator => last.push(word),
             _ if word == "=" => {
-                if place + 1 == typed.len() {
+                if index + 1 == split_words.len() {
                     words.push(OsString::new());
                 }
             }
             _ => words.push(word.clone()),
         }
-        is_open = is_joint;
+        follows_separator = is_separator;
     }
     words
 }
 
-fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
+fn wanted(program: &Command, before: &[OsString], partial_word: &str) -> Candidates {
     let line = Line::read(program, before);
     let wants_verb = line.rest.is_empty() && line.takes_verb();
     let Line {
@@ -121,16 +125,19 @@ fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
         rest,
         ..
     } = line;
-    let mut open_option = None;
-    let mut filled = 0;
+    let mut option_awaiting_value = None;
+    let mut positional_count = 0;
     for word in rest.iter().map(|word| word.to_string_lossy()) {
         match word.strip_prefix("--") {
             Some("") => return Candidates::Words(Vec::new()),
             Some(long) => {
                 let option = options::find(command, long).or_else(|| options::find(program, long));
-                open_option = option.filter(|option| option.get_action().takes_values());
+                option_awaiting_value = option.filter(|option| option.get_action().takes_values());
             }
-            None => filled += usize::from(open_option.take().is_none() && !word.starts_with('-')),
+            None => {
+                positional_count +=
+                    usize::from(option_awaiting_value.take().is_none() && !word.starts_with('-'))
+            }
         }
     }
     let implied = vocabulary::implied(&names.join(" "));
@@ -140,20 +147,29 @@ fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
             .last()
             .filter(|last| is_repeated(last))
     };
-    match open_option.or_else(|| command.get_positionals().nth(filled).or_else(repeated)) {
-        _ if open_option.is_none() && begun.starts_with('-') => {
+    match option_awaiting_value.or_else(|| {
+        command
+            .get_positionals()
+            .nth(positional_count)
+            .or_else(repeated)
+    }) {
+        _ if option_awaiting_value.is_none() && partial_word.starts_with('-') => {
             Candidates::Words(option_words(command))
         }
         _ if wants_verb => {
             let listed = command
                 .get_subcommands()
-                .filter(|below| !below.is_hide_set());
+                .filter(|subcommand| !subcommand.is_hide_set());
             let implied_verbs = implied
                 .iter()
                 .map(|verb| described(verb, command.get_about()));
             Candidates::Words(
                 implied_verbs
-                    .chain(listed.map(|below| described(below.get_name(), below.get_about())))
+                    .chain(
+                        listed.map(|subcommand| {
+                            described(subcommand.get_name(), subcommand.get_about())
+                        }),
+                    )
                     .collect(),
             )
         }
@@ -167,10 +183,10 @@ fn is_repeated(argument: &Arg) -> bool {
 }
 
 fn option_words(command: &Command) -> Vec<String> {
-    let shown = command
+    let visible_options = command
         .get_arguments()
         .filter(|option| !option.is_hide_set());
-    let words = shown.filter_map(|option| {
+    let words = visible_options.filter_map(|option| {
         Some(described(
             &format!("--{}", option.get_long()?),
             option.get_help(),
@@ -265,14 +281,14 @@ mod tests {
     #[test]
     fn commands_options_and_values_are_proposed() {
         let program = crate::commands::program();
-        for (line, begun, word) in [
+        for (line, partial_word, word) in [
             ("server", "", "add\t"),
             ("blocks", "", "list\t"),
             ("allow", "", "list\t"),
             ("block", "-", "--for\t"),
             ("blocks --format", "", "jsonl"),
         ] {
-            let Candidates::Words(found) = wanted(&program, &words(line), begun) else {
+            let Candidates::Words(found) = wanted(&program, &words(line), partial_word) else {
                 panic!("{line}")
             };
             assert!(

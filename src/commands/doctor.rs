@@ -70,22 +70,22 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let data = config.as_ref().map_or_else(std::env::temp_dir, |config| {
         check::nearest_folder(&config.data).to_owned()
     });
-    let covered = config
+    let firewall_preview = config
         .as_ref()
         .filter(|config| config.firewall.enabled)
         .map(covered)
         .transpose()?;
     let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
-    let this = hosts.iter().find(|host| host.this);
+    let this_host = hosts.iter().find(|host| host.this);
     let mut findings = vec![
-        firewall_finding(covered.as_ref()),
+        firewall_finding(firewall_preview.as_ref()),
         fast_path_finding(
             config.as_ref().map(|config| &config.firewall),
-            covered.as_ref(),
+            firewall_preview.as_ref(),
         ),
         capture_finding(),
         kernel_finding(),
-        clock_finding(this),
+        clock_finding(this_host),
         space_finding(&data),
         sync_finding(&data),
         console_finding(),
@@ -99,7 +99,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             fs::read_to_string(Path::new("/proc/sys").join(name)).ok()
         }));
     }
-    findings.extend(this.map(protection_of));
+    findings.extend(this_host.map(protection_of));
     findings.extend(config.as_ref().map(secrets_finding));
     findings.extend(config.as_ref().and_then(keys_finding));
     for kind in ["tls", "ports", "twin", "version", "webhook"] {
@@ -122,11 +122,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
                     ..
                 },
                 Some(listen),
-            ) => reports_finding(listen, this, system::now()),
+            ) => reports_finding(listen, this_host, system::now()),
             _ => finding,
         }
     }));
-    if this.is_some_and(|host| host.witness) {
+    if this_host.is_some_and(|host| host.witness) {
         findings.retain(|finding| !NOT_FOR_A_WITNESS.contains(&finding.subject));
         let detail = "this host votes, and needs no pool, sensor or firewall".to_owned();
         findings.push(Finding {
@@ -167,7 +167,7 @@ fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
 
 /// The open alerts about hosts that answer, but cannot serve or fence their servers.
 fn faults_of_hosts(config: &Config) -> Vec<Finding> {
-    let open = read::<List<ClusterAlert>>(config, "/alerts")
+    let open_alerts = read::<List<ClusterAlert>>(config, "/alerts")
         .map(|list| list.items)
         .unwrap_or_default();
     let finding = |alert: &ClusterAlert| {
@@ -180,7 +180,7 @@ fn faults_of_hosts(config: &Config) -> Vec<Finding> {
             detail: format!("{}; {}", alert.headline, alert.remedy),
         })
     };
-    open.iter().filter_map(finding).collect()
+    open_alerts.iter().filter_map(finding).collect()
 }
 
 /// A host's alert of this kind.
@@ -195,14 +195,15 @@ fn alert(host: &Host, subject: &'static str) -> Option<Finding> {
 }
 
 /// Whether reports of telephone systems reach the running host.
-fn reports_finding(listen: SocketAddr, this: Option<&Host>, now: Timestamp) -> Finding {
+fn reports_finding(listen: SocketAddr, this_host: Option<&Host>, now: Timestamp) -> Finding {
     let subject = "reports";
     let limited = |detail| Finding {
         subject,
         health: Health::Limited,
         detail,
     };
-    let Some((host, reports)) = this.and_then(|host| Some((host, host.reports.as_ref()?))) else {
+    let Some((host, reports)) = this_host.and_then(|host| Some((host, host.reports.as_ref()?)))
+    else {
         return limited(format!(
             "no report has come on {listen} that is known: start or restart the host"
         ));
@@ -341,12 +342,12 @@ fn protection_of(host: &Host) -> Finding {
     }
 }
 
-fn firewall_finding(covered: Option<&Preview>) -> Finding {
+fn firewall_finding(preview: Option<&Preview>) -> Finding {
     let subject = "firewall";
     match firewall::doctor() {
         Ok(Capability::Enforces { nft }) => {
             let detail = format!("attackers can be dropped ({nft})");
-            let Some(Preview { mode, .. }) = covered else {
+            let Some(Preview { mode, .. }) = preview else {
                 return Finding {
                     subject,
                     health: Health::Good,
@@ -386,7 +387,7 @@ fn firewall_finding(covered: Option<&Preview>) -> Finding {
 
 /// Whether the XDP program can drop, or only nftables, and why. Loads the program for the test and
 /// unloads it, without attaching it to a device.
-fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview>) -> Finding {
+fn fast_path_finding(firewall: Option<&FirewallConfig>, preview: Option<&Preview>) -> Finding {
     let subject = "fast-path";
     if let Some(reason) = firewall.and_then(why_nftables_alone) {
         return Finding {
@@ -402,7 +403,7 @@ fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview
             .collect::<Vec<_>>()
             .join(", ")
     };
-    match (FastPath::open().state(), covered) {
+    match (FastPath::open().state(), preview) {
         (
             FastPathState::Loaded { .. },
             Some(Preview {
@@ -411,10 +412,11 @@ fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview
                 ..
             }),
         ) if !without_ethernet.is_empty() => {
-            let alone = names(without_ethernet);
-            let detail =
-                format!("only nftables drops on {alone}: frames there have no Ethernet header");
-            let on = if fast_path.is_empty() {
+            let nftables_only_devices = names(without_ethernet);
+            let detail = format!(
+                "only nftables drops on {nftables_only_devices}: frames there have no Ethernet header"
+            );
+            let xdp_devices = if fast_path.is_empty() {
                 String::new()
             } else {
                 format!("; XDP drops on {}", names(fast_path))
@@ -422,7 +424,7 @@ fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview
             Finding {
                 subject,
                 health: Health::Limited,
-                detail: detail + &on,
+                detail: detail + &xdp_devices,
             }
         }
         (FastPathState::Loaded { .. }, Some(Preview { fast_path, .. })) if fast_path.is_empty() => {
@@ -433,12 +435,12 @@ fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview
                 detail,
             }
         }
-        (FastPathState::Loaded { .. }, covered) => {
-            let on = covered.map_or_else(
+        (FastPathState::Loaded { .. }, preview) => {
+            let xdp_devices = preview.map_or_else(
                 || "firewall.devices".to_owned(),
-                |covered| names(&covered.fast_path),
+                |preview| names(&preview.fast_path),
             );
-            let detail = format!("XDP drops before nftables and the sensors, on {on}");
+            let detail = format!("XDP drops before nftables and the sensors, on {xdp_devices}");
             Finding {
                 subject,
                 health: Health::Good,
@@ -508,6 +510,7 @@ fn kernel_finding() -> Finding {
     let mut numbers = release
         .split(|c: char| !c.is_ascii_digit())
         .map(|part| part.parse::<u32>().unwrap_or(0));
+    // The release begins with the major and the minor version, as in `6.1.0-18-amd64`.
     let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
     if version < (5, 10) {
         let detail = format!(
@@ -526,7 +529,7 @@ fn kernel_finding() -> Finding {
     }
 }
 
-fn clock_finding(this: Option<&Host>) -> Finding {
+fn clock_finding(this_host: Option<&Host>) -> Finding {
     let subject = "clock";
     let seconds = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
@@ -540,7 +543,7 @@ fn clock_finding(this: Option<&Host>) -> Finding {
             detail,
         };
     }
-    if let Some(behind_the_log) = this.and_then(|host| alert(host, subject)) {
+    if let Some(behind_the_log) = this_host.and_then(|host| alert(host, subject)) {
         return behind_the_log;
     }
     Finding {

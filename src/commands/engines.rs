@@ -49,7 +49,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     } else {
         Lifetime::Endless
     };
-    let ended = match (
+    let result = match (
         &arguments.user,
         arguments.deadline_of.as_ref().zip(arguments.port.as_ref()),
     ) {
@@ -60,7 +60,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         (None, None) if arguments.fence_agent => engines::run_fence_agent(&arguments.directory),
         (None, None) => engines::stop_servers(&arguments.directory),
     };
-    ended.map_err(|problem: Problem| {
+    result.map_err(|problem: Problem| {
         if problem.code == ProblemCode::Invalid {
             Failure::Usage(problem.detail)
         } else {

@@ -222,7 +222,7 @@ fn block(block: &Block) -> String {
     format!("{address}{port}  {sanction} since {since} {until}  {why}")
 }
 
-fn attack(seen: &Attack) -> String {
+fn attack(attack_record: &Attack) -> String {
     let Attack {
         at: Time(at),
         attack,
@@ -233,15 +233,19 @@ fn attack(seen: &Attack) -> String {
         victim,
         victim_port,
         ..
-    } = seen;
+    } = attack_record;
     format!(
         "{at}  {attack} {rule} {evidence} x{count} from port {source_port} on {victim}:{victim_port}, seen by {}{}",
-        host(&seen.host),
-        packet(&seen.account, &seen.user_agent, &seen.line),
+        host(&attack_record.host),
+        packet(
+            &attack_record.account,
+            &attack_record.user_agent,
+            &attack_record.line
+        ),
     )
 }
 
-fn noted(noted: &Note) -> String {
+fn noted(note: &Note) -> String {
     let Note {
         at: Time(at),
         kind,
@@ -249,16 +253,16 @@ fn noted(noted: &Note) -> String {
         victim,
         victim_port,
         ..
-    } = noted;
-    let rule = noted
+    } = note;
+    let rule = note
         .rule
         .as_ref()
         .map(|rule| format!(" {rule}"))
         .unwrap_or_default();
     format!(
         "{at}  {kind}{rule} x{count} on {victim}:{victim_port}, seen by {}{}",
-        host(&noted.host),
-        packet(&noted.account, &noted.user_agent, &noted.line),
+        host(&note.host),
+        packet(&note.account, &note.user_agent, &note.line),
     )
 }
 
@@ -269,8 +273,8 @@ fn packet(account: &str, user_agent: &str, line: &str) -> String {
         ("user agent", user_agent),
         ("first line", line),
     ];
-    let known = fields.into_iter().filter(|(_, text)| !text.is_empty());
-    known
+    let present_fields = fields.into_iter().filter(|(_, text)| !text.is_empty());
+    present_fields
         .map(|(name, text)| format!("\n    {name}: {text}"))
         .collect()
 }

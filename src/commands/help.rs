@@ -119,16 +119,16 @@ pub(super) fn add_groups(program: Command) -> Command {
         }
         list.push('\n');
     }
-    let more = "The usual verbs are list, show, add, set and remove.\n\
+    let footer = "The usual verbs are list, show, add, set and remove.\n\
                 `palisade COMMAND --help` explains a command. The options may also follow it.";
     program
         .help_template(format!(
             "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}{{after-help}}"
         ))
-        .after_help(format!("{}\n\n{more}", section(&PROGRAM_EXAMPLES)))
+        .after_help(format!("{}\n\n{footer}", section(&PROGRAM_EXAMPLES)))
         .mut_subcommands(|command| {
-            let place = names().position(|name| name == command.get_name());
-            command.display_order(place)
+            let position = names().position(|name| name == command.get_name());
+            command.display_order(position)
         })
 }
 
@@ -137,7 +137,7 @@ pub(super) fn add_groups(program: Command) -> Command {
 pub(super) fn name_the_object(command: Command, path: &str) -> Command {
     let Some((_, noun)) = NAMED_OBJECTS
         .iter()
-        .find(|(above, _)| path.starts_with(above))
+        .find(|(prefix, _)| path.starts_with(prefix))
     else {
         return command;
     };
@@ -162,7 +162,7 @@ pub(super) fn add_examples(command: Command, path: &str) -> Command {
 
 /// The examples of the command at a path such as `server add`.
 pub(super) fn examples(command: &Command, path: &str) -> Vec<&'static str> {
-    let below = EXAMPLES.lines().filter_map(|line| {
+    let matching = EXAMPLES.lines().filter_map(|line| {
         let rest = line.strip_prefix("palisade ")?.strip_prefix(path)?;
         let next = if rest.is_empty() {
             rest
@@ -172,9 +172,9 @@ pub(super) fn examples(command: &Command, path: &str) -> Vec<&'static str> {
         Some((line, command.find_subcommand(next).is_none()))
     });
     if command.is_subcommand_required_set() {
-        return below.map(|(line, _)| line).take(MAX_BORROWED).collect();
+        return matching.map(|(line, _)| line).take(MAX_BORROWED).collect();
     }
-    below
+    matching
         .filter_map(|(line, is_own)| is_own.then_some(line))
         .collect()
 }

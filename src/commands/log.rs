@@ -121,14 +121,14 @@ pub(super) fn since(text: &str) -> Result<Until, String> {
 
 fn parse_position(
     text: &str,
-    time: fn(&str) -> Result<Timestamp, String>,
+    parse_time: fn(&str) -> Result<Timestamp, String>,
 ) -> Result<Until, String> {
     if let Ok(index) = text.parse() {
         return Ok(Until::Index(LogIndex::new(index)));
     }
-    time(text)
+    parse_time(text)
         .map(Until::Time)
-        .map_err(|wrong| wrong.replace("not a time", "not a log index or a time"))
+        .map_err(|reason| reason.replace("not a time", "not a log index or a time"))
 }
 
 impl fmt::Display for Until {
@@ -396,17 +396,17 @@ fn export(data: &Path, class: Class, range: &Range) -> Result<(), Failure> {
             .map_or(LogIndex::default(), |seal| seal.last.index),
         Some(Until::Index(index)) => index,
         Some(Until::Time(time)) => {
-            let begun = seals.iter().rfind(|seal| seal.first_accepted <= time);
-            begun.map_or(LogIndex::default(), |seal| seal.last.index)
+            let last_begun_seal = seals.iter().rfind(|seal| seal.first_accepted <= time);
+            last_begun_seal.map_or(LogIndex::default(), |seal| seal.last.index)
         }
     };
-    let wanted = ExportOptions {
+    let options = ExportOptions {
         class,
         from: LogIndex::new(range.from.max(1)),
         until,
     };
     let mut out = std::io::BufWriter::new(output::Lines);
-    let exported = audit::export(&StdDisk, data, wanted, &mut out)?;
+    let exported = audit::export(&StdDisk, data, options, &mut out)?;
     if exported.chapters == 0 {
         eprintln!("the log has no sealed chapter yet, so the export is empty");
     } else if exported.sealed < view.history().wal().last().index {

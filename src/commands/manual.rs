@@ -29,11 +29,11 @@ pub(super) fn manual(Manual { out }: &Manual, program: Command) -> Result<(), Fa
 }
 
 fn write_pages(command: &Command, out: &Path) -> io::Result<()> {
-    for below in command
+    for subcommand in command
         .get_subcommands()
-        .filter(|below| !below.is_hide_set())
+        .filter(|subcommand| !subcommand.is_hide_set())
     {
-        write_pages(below, out)?;
+        write_pages(subcommand, out)?;
     }
     let page = clap_mangen::Man::new(command.clone());
     let mut roff = Vec::new();

@@ -56,7 +56,9 @@ pub(super) fn add_missing(command: Command, path: &str) -> Command {
     if command.is_subcommand_required_set() {
         return command;
     }
-    let has_result = WITHOUT_RESULT.iter().all(|(without, _)| *without != path);
+    let has_result = WITHOUT_RESULT
+        .iter()
+        .all(|(excluded_path, _)| *excluded_path != path);
     let wanted = [
         Some(config().hide(true)),
         Some(yes().hide(true)),
@@ -134,9 +136,9 @@ impl<'a> Line<'a> {
             && let Some((word, after)) = line.rest.split_first()
         {
             let text = word.to_string_lossy();
-            if let Some(below) = line.command.find_subcommand(word) {
-                line.names.push(below.get_name());
-                line.command = below;
+            if let Some(subcommand) = line.command.find_subcommand(word) {
+                line.names.push(subcommand.get_name());
+                line.command = subcommand;
                 line.rest = after;
             } else if text == YES
                 || text
@@ -187,8 +189,12 @@ impl<'a> Line<'a> {
     pub(super) fn ordered(self) -> Vec<OsString> {
         // If the command is incomplete, the error should be about the command and not about an
         // option.
-        let is_whole = !self.command.is_subcommand_required_set();
-        let options = if is_whole { self.options } else { Vec::new() };
+        let is_complete = !self.command.is_subcommand_required_set();
+        let options = if is_complete {
+            self.options
+        } else {
+            Vec::new()
+        };
         self.names
             .into_iter()
             .map(OsString::from)
@@ -201,7 +207,7 @@ impl<'a> Line<'a> {
 /// The value of `--format` as it was typed, or its default; empty if there is none.
 pub(super) fn chosen_format(matches: &ArgMatches) -> &str {
     match matches.subcommand() {
-        Some((_, below)) => chosen_format(below),
+        Some((_, subcommand_matches)) => chosen_format(subcommand_matches),
         None => {
             let value = matches
                 .try_get_raw("format")
@@ -216,7 +222,7 @@ pub(super) fn chosen_format(matches: &ArgMatches) -> &str {
 /// Whether the command was given `--confirm`.
 pub(super) fn is_confirmed(matches: &ArgMatches) -> bool {
     match matches.subcommand() {
-        Some((_, below)) => is_confirmed(below),
+        Some((_, subcommand_matches)) => is_confirmed(subcommand_matches),
         None => matches!(matches.try_get_one::<bool>("confirm"), Ok(Some(true))),
     }
 }

@@ -139,12 +139,12 @@ impl PolicyOverrides {
             block_seconds,
             ..
         } = &self.file;
-        let named = self
+        let named_rules = self
             .file
             .rules
             .keys()
             .filter_map(|name| Rule::from_name(name));
-        let rules = named.map(|rule| {
+        let rules = named_rules.map(|rule| {
             let mode = match self.policy.modes.of(rule) {
                 Mode::Off => RuleMode::Off,
                 Mode::Observe => RuleMode::Observe,
@@ -164,7 +164,7 @@ impl PolicyOverrides {
         let after = settings
             .after(preset, at)
             .and_then(|settings| settings.after(changes, at));
-        after.map_err(|no| refuse(&self.path, no))
+        after.map_err(|refusal| refuse(&self.path, refusal))
     }
 
     /// Keys of the file that cannot be tested with the events of a log.
@@ -242,8 +242,8 @@ pub(super) fn parse(text: &str) -> Result<Policy, String> {
     Ok(policy)
 }
 
-fn texts(words: &[String]) -> Vec<Text> {
-    words
+fn texts(strings: &[String]) -> Vec<Text> {
+    strings
         .iter()
         .map(|word| Text::new(word.as_bytes()))
         .collect()
@@ -260,14 +260,14 @@ fn positive(key: &str, number: u32) -> Result<(), String> {
 fn set_ports(
     key: &str,
     ports: Option<Vec<PortText>>,
-    place: &mut Vec<PortRange>,
+    target: &mut Vec<PortRange>,
 ) -> Result<(), String> {
     let Some(ports) = ports else { return Ok(()) };
     let read = |port: &PortText| {
         port.range()
             .ok_or_else(|| format!("{key}: a value is not a port; write 5060 or \"5060-5089\""))
     };
-    *place = ports.iter().map(read).collect::<Result<_, _>>()?;
+    *target = ports.iter().map(read).collect::<Result<_, _>>()?;
     Ok(())
 }
 
@@ -297,7 +297,7 @@ fn set_modes(rules: &toml::Table, policy: &mut Policy) -> Result<(), String> {
 
 fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
     let limits = &mut policy.limits;
-    for (key, wanted, place) in [
+    for (key, configured, target) in [
         ("slow", file.slow, &mut limits.slow),
         ("very_slow", file.very_slow, &mut limits.very_slow),
         ("users", file.users, &mut limits.users),
@@ -328,7 +328,7 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
         ),
         ("flood", file.flood, &mut limits.flood),
     ] {
-        let Some(LimitFile { count, seconds }) = wanted else {
+        let Some(LimitFile { count, seconds }) = configured else {
             continue;
         };
         positive(&format!("limits.{key}.count"), count)?;
@@ -337,12 +337,12 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
                 "limits.{key}.seconds: 0 is not a time; use 1 or more"
             ));
         }
-        *place = Limit {
+        *target = Limit {
             count,
             within: Duration::from_secs(seconds),
         };
     }
-    for (key, wanted, place) in [
+    for (key, configured, target) in [
         ("requests", file.requests, &mut limits.requests),
         (
             "protected_requests",
@@ -354,12 +354,12 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
         ("dns", file.dns, &mut limits.dns),
         ("dns_any", file.dns_any, &mut limits.dns_any),
     ] {
-        let Some(RateFile { per_minute, burst }) = wanted else {
+        let Some(RateFile { per_minute, burst }) = configured else {
             continue;
         };
         positive(&format!("limits.{key}.per_minute"), per_minute)?;
         positive(&format!("limits.{key}.burst"), burst)?;
-        *place = Rate {
+        *target = Rate {
             every: Duration::from_secs(60) / per_minute,
             burst,
         };
@@ -425,7 +425,7 @@ mod tests {
 
     #[test]
     fn an_error_names_the_key_and_a_right_value() {
-        for (text, said) in [
+        for (text, expected) in [
             (
                 "bad_registrations_per_minute = 0",
                 "bad_registrations_per_minute: 0 would match every source",
@@ -450,7 +450,7 @@ mod tests {
             ("sip_port = [5060]", "unknown field `sip_port`"),
         ] {
             let error = parse(text).unwrap_err();
-            assert!(error.contains(said), "{text}: {error}");
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 }

@@ -295,9 +295,9 @@ fn print_forced(forced: &Forced, configuration: &Path) {
             "lost: the attacks up to entry {upto}, because the newest saved states are damaged or missing"
         );
     }
-    for gone in removed {
+    for removed_host in removed {
         println!(
-            "removed: host {gone}; never start it with its old data, let it join again into an empty folder"
+            "removed: host {removed_host}; never start it with its old data, let it join again into an empty folder"
         );
     }
     println!(

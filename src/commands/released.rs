@@ -25,12 +25,12 @@ type Inventory = BTreeMap<String, BTreeSet<String>>;
 fn no_command_flag_or_value_of_the_release_is_lost() {
     let mut released = fs::read_to_string(FILE).unwrap();
     if std::env::var_os("RELEASED_COMMANDS").is_some() {
-        let of_api = released
+        let api_lines = released
             .lines()
             .filter(|line| !is_command(line))
             .map(|line| format!("{line}\n"));
         let line = |(name, words)| format!("{name}\t{}\n", Vec::from_iter(words).join(" "));
-        released = of_api
+        released = api_lines
             .chain(inventory(&program(), "").into_iter().map(line))
             .collect();
         fs::write(FILE, &released).unwrap();
@@ -54,14 +54,14 @@ fn is_command(line: &str) -> bool {
 }
 
 fn lost(released: &str, program: &Command) -> Vec<String> {
-    let kept = inventory(program, "");
+    let current = inventory(program, "");
     let mut lost = Vec::new();
     for (name, words) in released
         .lines()
         .filter(|line| is_command(line))
         .filter_map(|line| line.split_once('\t'))
     {
-        match kept.get(name) {
+        match current.get(name) {
             None => lost.push(name.to_owned()),
             Some(items) => {
                 let missing = words
@@ -75,11 +75,11 @@ fn lost(released: &str, program: &Command) -> Vec<String> {
 }
 
 /// A command and all below it.
-fn inventory(command: &Command, above: &str) -> Inventory {
-    let path = format!("{above}{}", command.get_name());
-    let places = command.get_positionals().zip(1..);
+fn inventory(command: &Command, parent_path: &str) -> Inventory {
+    let path = format!("{parent_path}{}", command.get_name());
+    let positions = command.get_positionals().zip(1..);
     let arguments =
-        places.flat_map(|(argument, place)| with_values(argument, format!("<{place}>")));
+        positions.flat_map(|(argument, position)| with_values(argument, format!("<{position}>")));
     let flags = command.get_arguments().flat_map(|flag| {
         let long = flag.get_long_and_visible_aliases().into_iter().flatten();
         let names = long
@@ -87,13 +87,13 @@ fn inventory(command: &Command, above: &str) -> Inventory {
             .chain(flag.get_short().map(|short| format!("-{short}")));
         names.flat_map(|name| with_values(flag, name))
     });
-    let mut all = Inventory::from([(path.clone(), arguments.chain(flags).collect())]);
-    all.extend(
+    let mut commands = Inventory::from([(path.clone(), arguments.chain(flags).collect())]);
+    commands.extend(
         command
             .get_subcommands()
-            .flat_map(|below| inventory(below, &format!("{path} "))),
+            .flat_map(|subcommand| inventory(subcommand, &format!("{path} "))),
     );
-    all
+    commands
 }
 
 /// `name`, and `name=value` for each value that it is limited to.

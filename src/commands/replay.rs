@@ -66,19 +66,18 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         .with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.until, "--until")?;
     let replayed = replay(&log, arguments.until)?;
-    let printed = match &arguments.view {
+    let view_json = match &arguments.view {
         None => Value::Null,
         Some(name) => {
-            let shown = api::offline::view(name, &replayed.folded.views, replayed.now);
-            shown
-                .ok_or_else(|| anyhow!("there is no view '{name}'"))?
+            let view = api::offline::view(name, &replayed.folded.views, replayed.now);
+            view.ok_or_else(|| anyhow!("there is no view '{name}'"))?
                 .context("write the view")?
         }
     };
     match (arguments.view.is_some(), arguments.format) {
-        (true, Format::Json) => output::document(&printed),
+        (true, Format::Json) => output::document(&view_json),
         (true, Format::Text) => {
-            for line in &lines(&printed) {
+            for line in &lines(&view_json) {
                 println!("{line}");
             }
         }
@@ -91,11 +90,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 /// Refuses an entry that the log does not have yet, instead of showing the newest state for it.
 pub(super) fn check_reached(
     log: &LogView<StdDisk>,
-    asked: Option<Until>,
+    requested: Option<Until>,
     option: &str,
 ) -> Result<(), Failure> {
     let commit = log.hard_state().commit;
-    match asked {
+    match requested {
         Some(Until::Index(wanted)) if commit < wanted => Err(Failure::Usage(format!(
             "{option} {wanted}: this log is committed up to entry {commit}; use that or an earlier one"
         ))),
@@ -116,7 +115,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
         saved.last <= last && !matches!(until, Some(Until::Time(time)) if time < saved.at)
     };
     let (header, mut folded) = state::newest(history, &[], is_before)
-        .map(|(other_header, state)| (Some(other_header), state))
+        .map(|(saved_header, state)| (Some(saved_header), state))
         .unwrap_or_default();
     let mut index = header.map(|header| header.last).unwrap_or_default();
     let mut progress = Progress::new(Unit::Entries);
@@ -250,18 +249,18 @@ struct Rows {
 }
 
 /// One line for each item of a list, or for each member of an object.
-fn lines(printed: &Value) -> Vec<String> {
-    if let Ok(Rows { items }) = Rows::deserialize(printed) {
+fn lines(view: &Value) -> Vec<String> {
+    if let Ok(Rows { items }) = Rows::deserialize(view) {
         return items.iter().map(|item| members(item).join("  ")).collect();
     }
-    members(printed)
+    members(view)
 }
 
 pub(super) fn members(item: &Value) -> Vec<String> {
     let members = item.as_object().into_iter().flatten();
-    let shown =
+    let non_empty =
         members.filter(|(_, value)| !value.is_null() && !value.as_str().is_some_and(str::is_empty));
-    shown
+    non_empty
         .map(|(name, value)| format!("{name} {}", plain(value)))
         .collect()
 }

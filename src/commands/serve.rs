@@ -41,12 +41,12 @@ enum LogFormat {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let served = serve(arguments);
-    if served.is_err() && output::is_journal() {
+    let result = serve(arguments);
+    if result.is_err() && output::is_journal() {
         // Print the journal's priority prefix for the failure, which is printed next.
         eprint!("{}", output::priority(Level::ERROR));
     }
-    served
+    result
 }
 
 fn serve(arguments: &Arguments) -> Result<(), Failure> {
@@ -77,7 +77,7 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
     };
     let files =
         |path: &str| console::file(path).map(|(bytes, sha256)| api::ConsoleFile { bytes, sha256 });
-    let ended = runtime::run(
+    let result = runtime::run(
         &config,
         arguments.log_file.as_deref(),
         files,
@@ -85,10 +85,10 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
         || output.reopen(),
     )
     .context("run the host");
-    if let (Err(error), Output::File { .. }) = (&ended, &output) {
+    if let (Err(error), Output::File { .. }) = (&result, &output) {
         tracing::error!("{error:#}");
     }
-    Ok(ended?)
+    Ok(result?)
 }
 
 fn start_log(arguments: &Arguments, output: Output) -> Result<(), Failure> {

@@ -167,23 +167,23 @@ fn open(arguments: &Open) -> Result<(), Failure> {
 
 /// The key's line and its fingerprint.
 fn read_key(path: &Path) -> Result<(String, String), Failure> {
-    let wrong = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
+    let key_error = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
     let text = config::text_file::read(path)
-        .map_err(|error| wrong(&format!("cannot be read: {error}")))?;
+        .map_err(|error| key_error(&format!("cannot be read: {error}")))?;
     if text.len() as u64 > LONGEST_KEY {
-        return Err(wrong("is too long for a public key"));
+        return Err(key_error("is too long for a public key"));
     }
-    let key = files::public_key(&text).map_err(wrong)?;
+    let key = files::public_key(&text).map_err(key_error)?;
     // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.
-    let listed = output("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
-    match listed
+    let fingerprint_output = output("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
+    match fingerprint_output
         .as_deref()
-        .map(|listed| listed.split_whitespace().nth(1))
+        .map(|fingerprint_output| fingerprint_output.split_whitespace().nth(1))
     {
         Ok(Some(fingerprint)) => Ok((key, fingerprint.to_owned())),
         Ok(None) | Err(_) => {
             check_machine()?;
-            Err(wrong("is damaged; ask for the key again, as a file"))
+            Err(key_error("is damaged; ask for the key again, as a file"))
         }
     }
 }

@@ -55,11 +55,11 @@ pub(super) fn add_aliases(command: Command, path: &str) -> Command {
     let nouns = OTHER_NOUNS
         .iter()
         .filter(|(noun, _)| *noun == path)
-        .flat_map(|(_, others)| *others);
+        .flat_map(|(_, aliases)| *aliases);
     let verb = VERBS
         .iter()
         .find(|(verb, _)| *verb == command.get_name())
-        .and_then(|(_, other)| *other);
+        .and_then(|(_, synonym)| *synonym);
     command.aliases(nouns.copied().chain(verb))
 }
 
@@ -68,13 +68,13 @@ pub(super) fn means(word: &str, noun: &str) -> bool {
     word == noun
         || OTHER_NOUNS
             .iter()
-            .any(|(candidate, others)| *candidate == noun && others.contains(&word))
+            .any(|(candidate, aliases)| *candidate == noun && aliases.contains(&word))
 }
 
 fn verb_of(word: &str) -> Option<&'static str> {
     VERBS
         .iter()
-        .find(|(verb, other)| *verb == word || *other == Some(word))
+        .find(|(verb, synonym)| *verb == word || *synonym == Some(word))
         .map(|(verb, _)| *verb)
 }
 
@@ -96,8 +96,8 @@ pub(super) fn advice(noun: &str, word: &str) -> Option<&'static str> {
     ADVICE.lines().find_map(|line| {
         let (nouns, rest) = line.split_once(": ")?;
         let (verbs, advice) = rest.split_once(": ")?;
-        (nouns.split(", ").any(|other_noun| other_noun == noun)
-            && verbs.split(' ').any(|other_verb| other_verb == verb))
+        (nouns.split(", ").any(|listed_noun| listed_noun == noun)
+            && verbs.split(' ').any(|listed_verb| listed_verb == verb))
         .then_some(advice)
     })
 }
@@ -195,7 +195,7 @@ mod tests {
                 nouns.contains(&word)
                     || word
                         .strip_suffix('s')
-                        .is_some_and(|one| nouns.contains(&one))
+                        .is_some_and(|singular| nouns.contains(&singular))
             });
             assert_eq!(old, None, "{path}");
         }

@@ -11,7 +11,7 @@ use super::{Arguments, help, program};
 #[test]
 fn every_command_has_an_example_that_reaches_it() {
     let mut program = program();
-    let mut shown = BTreeSet::new();
+    let mut seen_examples = BTreeSet::new();
     for (path, command) in commands(&program.clone()) {
         let examples = help::examples(command, &path);
         let text = command.clone().render_help().to_string();
@@ -26,12 +26,12 @@ fn every_command_has_an_example_that_reaches_it() {
             );
             if !command.is_subcommand_required_set() {
                 assert_eq!(parse(&mut program, &words(example)).0, path);
-                shown.insert(example);
+                seen_examples.insert(example);
             }
         }
     }
     assert_eq!(
-        shown,
+        seen_examples,
         help::EXAMPLES.lines().collect(),
         "an example belongs to no command"
     );
@@ -57,7 +57,7 @@ fn every_command_takes_json_and_jsonl_in_front_of_its_name_and_behind_it() {
     for (path, _) in WITHOUT_RESULT {
         assert!(
             path.split(' ')
-                .try_fold(&program, |above, name| above.find_subcommand(name))
+                .try_fold(&program, |parent, name| parent.find_subcommand(name))
                 .is_some()
         );
     }
@@ -69,8 +69,8 @@ fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
     for (path, example) in first_examples(&program) {
         for line in placed(&example, &path, &["--config", "other.toml", "--yes"]) {
             let (reached, matches) = parse(&mut program, &line);
-            let innermost = path.split(' ').fold(&matches, |above, name| {
-                above.subcommand_matches(name).unwrap()
+            let innermost = path.split(' ').fold(&matches, |parent_matches, name| {
+                parent_matches.subcommand_matches(name).unwrap()
             });
             assert_eq!(
                 (
@@ -160,21 +160,21 @@ fn the_programs_help_has_every_command_in_one_group() {
 }
 
 /// All commands that a help lists, with their paths.
-pub(super) fn commands(above: &Command) -> Vec<(String, &Command)> {
-    let mut all = Vec::new();
-    for command in above
+pub(super) fn commands(parent: &Command) -> Vec<(String, &Command)> {
+    let mut found_commands = Vec::new();
+    for command in parent
         .get_subcommands()
         .filter(|command| !command.is_hide_set())
     {
         let name = command.get_name();
-        all.push((name.to_owned(), command));
-        all.extend(
+        found_commands.push((name.to_owned(), command));
+        found_commands.extend(
             commands(command)
                 .into_iter()
-                .map(|(path, below)| (format!("{name} {path}"), below)),
+                .map(|(path, subcommand)| (format!("{name} {path}"), subcommand)),
         );
     }
-    all
+    found_commands
 }
 
 /// An example of each command that does something itself, without `--config`, `--format` and
@@ -186,8 +186,8 @@ fn first_examples(program: &Command) -> Vec<(String, Vec<OsString>)> {
     let first = |(path, command): (String, &Command)| {
         let mut example = words(help::examples(command, &path)[0]);
         for (option, length) in [("--config", 2), ("--format", 2), ("--yes", 1)] {
-            if let Some(place) = example.iter().position(|word| word == option) {
-                example.drain(place..place + length);
+            if let Some(index) = example.iter().position(|word| word == option) {
+                example.drain(index..index + length);
             }
         }
         (path, example)
@@ -207,9 +207,9 @@ fn placed(example: &[OsString], path: &str, options: &[&str]) -> Vec<Vec<OsStrin
         .iter()
         .position(|word| word == "--")
         .unwrap_or(example.len());
-    let places = (0..=path.split(' ').count()).chain([end]);
-    places
-        .map(|place| [&example[..place], &options, &example[place..]].concat())
+    let indexes = (0..=path.split(' ').count()).chain([end]);
+    indexes
+        .map(|index| [&example[..index], &options, &example[index..]].concat())
         .collect()
 }
 
@@ -221,7 +221,7 @@ fn words(example: &str) -> Vec<OsString> {
         .unwrap()
         .split('"')
         .enumerate();
-    let words = parts.flat_map(|(place, part)| match place % 2 {
+    let words = parts.flat_map(|(index, part)| match index % 2 {
         0 => part.split_whitespace().collect(),
         _ => vec![part],
     });

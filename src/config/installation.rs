@@ -144,50 +144,50 @@ impl Installation {
         if is_in_place && config.cluster.key.starts_with(self.keys()) {
             return Err(InstallError::Installed(self.keys()));
         }
-        let stays = config.data.exists() && !is_inside(&config.data, &folder);
-        let data = if stays {
+        let data_stays = config.data.exists() && !is_inside(&config.data, &folder);
+        let data = if data_stays {
             config.data.canonicalize().context("find host.data")?
         } else {
             self.data()
         };
         require_unused([&self.keys()])?;
         require_unused(
-            [(&self.configuration, !is_in_place), (&data, !stays)]
+            [(&self.configuration, !is_in_place), (&data, !data_stays)]
                 .into_iter()
                 .filter_map(|(path, is_new)| is_new.then_some(path)),
         )?;
         let _lock = lock(&config.data)?;
         let mut moves = self.keys_of(&config)?;
-        if !stays && config.data.exists() {
+        if !data_stays && config.data.exists() {
             moves.push(Move {
                 from: config.data.clone(),
                 to: data.clone(),
             });
         }
-        let named = named_files(&text, &folder)
+        let referenced_files = named_files(&text, &folder)
             .into_iter()
             .filter(|name| !moves.iter().any(|key| key.from == folder.join(name)));
-        let named: Vec<Move> = named
+        let referenced_files: Vec<Move> = referenced_files
             .map(|name| Move {
                 from: folder.join(&name),
                 to: self.folder().join(name),
             })
             .collect();
-        let (kept, named) = if is_in_place {
-            (named, Vec::new())
+        let (kept_in_place, referenced_files) = if is_in_place {
+            (referenced_files, Vec::new())
         } else {
-            (Vec::new(), named)
+            (Vec::new(), referenced_files)
         };
-        require_unused(named.iter().map(|file| &file.to))?;
-        moves.extend(named);
+        require_unused(referenced_files.iter().map(|file| &file.to))?;
+        moves.extend(referenced_files);
         let text = rewrite::with_paths(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
-        let owned = kept
+        let paths_to_chown = kept_in_place
             .into_iter()
             .map(|file| file.to)
-            .chain(stays.then(|| data.clone()))
+            .chain(data_stays.then(|| data.clone()))
             .collect();
         self.make_folders()?;
-        if let Err(error) = self.install(&moves, owned, &text) {
+        if let Err(error) = self.install(&moves, paths_to_chown, &text) {
             // This removes only copies, since these names were unused before.
             for moved in &moves {
                 drop(remove(&moved.to));
@@ -205,7 +205,7 @@ impl Installation {
             })?;
         }
         drop(fs::remove_dir(&folder)); // It stays if it holds more.
-        Ok(stays.then_some(data))
+        Ok(data_stays.then_some(data))
     }
 
     /// Lists the moves of certificates and keys, including the files of an unfinished renewal, such
@@ -237,13 +237,15 @@ impl Installation {
                 .flatten()
             {
                 let entry = entry?;
-                let found = entry.file_name();
-                let suffix = found.to_str().and_then(|found| found.strip_prefix(name));
-                let is_part = |suffix: &&str| {
+                let entry_name = entry.file_name();
+                let suffix = entry_name
+                    .to_str()
+                    .and_then(|entry_name| entry_name.strip_prefix(name));
+                let belongs_to_key = |suffix: &&str| {
                     suffix.is_empty() || (suffix.starts_with('.') && suffix.ends_with(".new"))
                 };
                 let to = suffix
-                    .filter(is_part)
+                    .filter(belongs_to_key)
                     .map(|suffix| self.keys().join(format!("{new_name}{suffix}")));
                 moves.extend(to.map(|to| Move {
                     from: entry.path(),
@@ -254,7 +256,12 @@ impl Installation {
         Ok(moves)
     }
 
-    fn install(&self, moves: &[Move], mut owned: Vec<PathBuf>, text: &str) -> anyhow::Result<()> {
+    fn install(
+        &self,
+        moves: &[Move],
+        mut paths_to_chown: Vec<PathBuf>,
+        text: &str,
+    ) -> anyhow::Result<()> {
         let owner = self.state.metadata()?;
         DirBuilder::new()
             .mode(0o700)
@@ -265,22 +272,22 @@ impl Installation {
             copy(from, to, MAX_DEPTH)
                 .with_context(|| format!("copy {} to {}", from.display(), to.display()))?;
         }
-        let new = self.configuration.with_extension("new");
-        drop(fs::remove_file(&new));
-        provision::write_new(&new, text)?;
-        owned.extend(
+        let draft_path = self.configuration.with_extension("new");
+        drop(fs::remove_file(&draft_path));
+        provision::write_new(&draft_path, text)?;
+        paths_to_chown.extend(
             moves
                 .iter()
                 .map(|moved| moved.to.clone())
-                .chain([self.keys(), new.clone()]),
+                .chain([self.keys(), draft_path.clone()]),
         );
-        for path in owned {
+        for path in paths_to_chown {
             chown_tree(&path, &owner, MAX_DEPTH)
                 .with_context(|| format!("change the owner of {}", path.display()))?;
         }
         rustix::fs::syncfs(File::open(&self.state)?)?;
         rustix::fs::syncfs(File::open(self.folder())?)?;
-        fs::rename(&new, &self.configuration)
+        fs::rename(&draft_path, &self.configuration)
             .with_context(|| format!("write {}", self.configuration.display()))?;
         // An error is ignored here. After an error the caller would remove the files that the
         // renamed configuration already names.
@@ -340,7 +347,7 @@ fn require_unused<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> Result<()
 
 /// Whether `data` is really inside the folder: neither a link out of it nor a separate file system.
 fn is_inside(data: &Path, folder: &Path) -> bool {
-    let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
+    let device = |path: &Path| path.metadata().map(|metadata| metadata.dev()).ok();
     let is_below = data
         .canonicalize()
         .is_ok_and(|real| real == data && real != folder && real.starts_with(folder));
@@ -398,13 +405,13 @@ fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
 /// Changes the owner of a tree, without following links. A folder is changed after its contents, so
 /// its new owner cannot swap them meanwhile.
 fn chown_tree(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()> {
-    let found = path.symlink_metadata()?;
-    if found.is_dir() {
+    let metadata = path.symlink_metadata()?;
+    if metadata.is_dir() {
         for entry in fs::read_dir(path)? {
             chown_tree(&entry?.path(), owner, deeper(depth)?)?;
         }
     }
-    if found.uid() != owner.uid() {
+    if metadata.uid() != owner.uid() {
         lchown(path, Some(owner.uid()), Some(owner.gid()))?;
     }
     Ok(())

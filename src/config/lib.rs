@@ -397,16 +397,16 @@ pub enum ConfigError {
 /// Whether a name has only lower-case letters, digits and hyphens, and begins with a letter or
 /// digit. Security: this one rule validates names where they enter the program.
 pub fn is_name(name: &str) -> bool {
-    let usable = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     (1..=MAX_NAME_LENGTH).contains(&name.len())
         && !name.starts_with('-')
-        && name.bytes().all(usable)
+        && name.bytes().all(is_allowed)
 }
 
 /// Whether this is a Linux interface name: 1 to 15 bytes without slash, white space or quotes.
 pub fn is_device(name: &str) -> bool {
-    let usable = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:@".contains(&byte);
-    (1..=15).contains(&name.len()) && !name.starts_with('-') && name.bytes().all(usable)
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:@".contains(&byte);
+    (1..=15).contains(&name.len()) && !name.starts_with('-') && name.bytes().all(is_allowed)
 }
 
 #[cfg(test)]

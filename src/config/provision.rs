@@ -231,7 +231,7 @@ pub fn provision_joined(
 
 /// Refuses hosts with unusable values, or with values that another host has.
 pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
-    let mut taken = BTreeSet::new();
+    let mut used_addresses = BTreeSet::new();
     for (index, host) in hosts.iter().enumerate() {
         let is_taken = hosts
             .iter()
@@ -258,8 +258,8 @@ pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
         let peers = host.address;
         let console = host.console;
         // Hosts on different machines may use the same loopback address.
-        let is_console_free = console.ip().is_loopback() || taken.insert(console);
-        if peers == console || !taken.insert(peers) || !is_console_free {
+        let is_console_free = console.ip().is_loopback() || used_addresses.insert(console);
+        if peers == console || !used_addresses.insert(peers) || !is_console_free {
             return refuse(format!(
                 "{peers} for the other hosts or {console} for the console is used twice; choose another port"
             ));
@@ -414,11 +414,11 @@ impl Authority {
     /// Creates the certificate and key of a cluster's first CA. The tests of renewals begin with
     /// it.
     pub fn first(cluster: ClusterId) -> Result<(String, String), ProvisionError> {
-        let made = Self::new(&NewCluster {
+        let authority = Self::new(&NewCluster {
             id: cluster,
             hosts: Vec::new(),
         })?;
-        Ok((made.certificate_pem, made.key_pem))
+        Ok((authority.certificate_pem, authority.key_pem))
     }
 
     fn new(cluster: &NewCluster) -> Result<Self, ProvisionError> {
@@ -464,11 +464,11 @@ impl Authority {
 }
 
 /// Sets the validity of a first certificate: it begins [`FIRST_AGE`] ago and has the length
-/// `lasts`.
-fn backdate(params: &mut CertificateParams, lasts: Duration) {
+/// `validity`.
+fn backdate(params: &mut CertificateParams, validity: Duration) {
     params.not_before =
         rcgen::date_time_ymd(1970, 1, 1) + system::now().before(FIRST_AGE).since(Timestamp::ZERO);
-    params.not_after = params.not_before + lasts;
+    params.not_after = params.not_before + validity;
 }
 
 fn host_params(subject: &Subject) -> Result<CertificateParams, rcgen::Error> {
@@ -525,11 +525,14 @@ fn configuration_text(joined: &Joined, host: &NewHost) -> String {
             .collect::<Vec<_>>()
             .join(", ")
     };
-    let first = first_members.as_ref().map_or_else(String::new, |first| {
-        let voters = ids(&first.voters);
-        let learners = ids(&first.learners);
-        format!("first_voters = [{voters}]\nfirst_learners = [{learners}]\n")
-    });
+    let first_members_text =
+        first_members
+            .as_ref()
+            .map_or_else(String::new, |first_members_text| {
+                let voters = ids(&first_members_text.voters);
+                let learners = ids(&first_members_text.learners);
+                format!("first_voters = [{voters}]\nfirst_learners = [{learners}]\n")
+            });
     let plain = if host.plain_console {
         "plain = true\n"
     } else {
@@ -547,7 +550,7 @@ fn configuration_text(joined: &Joined, host: &NewHost) -> String {
     format!(
         "# Start-up configuration of host {name}. Paths are relative to this file.\n\n\
          [host]\nid = {id}\ndata = \"data\"\n\n\
-         [cluster]\nid = \"{cluster}\"\nca = \"ca.pem\"\ncertificate = \"host.pem\"\nkey = \"host.key\"\n{first}hosts = [\n{hosts}]\n\n\
+         [cluster]\nid = \"{cluster}\"\nca = \"ca.pem\"\ncertificate = \"host.pem\"\nkey = \"host.key\"\n{first_members_text}hosts = [\n{hosts}]\n\n\
          [console]\nlisten = \"{console}\"\n{plain}\n\
          [sensor]\n{sensor}\n\
          [firewall]\n{firewall}",
@@ -607,8 +610,8 @@ mod tests {
             id: ClusterId::new([7; 16]),
             hosts: vec![host(1), host(2)],
         };
-        let made = provision(&cluster, &out).unwrap();
-        let config = crate::load(&made[1].configuration).unwrap();
+        let provisioned = provision(&cluster, &out).unwrap();
+        let config = crate::load(&provisioned[1].configuration).unwrap();
         assert_eq!(
             (config.host, config.name.as_str()),
             (HostId::new(2), "host2")
@@ -662,8 +665,8 @@ mod tests {
     #[test]
     fn hosts_that_could_not_be_reached_are_refused_before_anything_is_written() {
         let at = |text: &str| text.parse::<SocketAddr>().unwrap();
-        let one = host(1);
-        for (wrong, expected) in [
+        let first_host = host(1);
+        for (invalid_host, expected) in [
             (
                 NewHost {
                     address: at("10.0.0.1:0"),
@@ -687,7 +690,7 @@ mod tests {
             ),
             (
                 NewHost {
-                    address: one.address,
+                    address: first_host.address,
                     ..host(2)
                 },
                 "127.0.0.1:7101 for the other hosts",
@@ -707,9 +710,11 @@ mod tests {
                 "'' is not a network device",
             ),
         ] {
-            let error = check_hosts(&[one.clone(), wrong]).unwrap_err().to_string();
+            let error = check_hosts(&[first_host.clone(), invalid_host])
+                .unwrap_err()
+                .to_string();
             assert!(error.contains(expected), "{error}");
         }
-        assert!(check_hosts(&[one, host(2)]).is_ok());
+        assert!(check_hosts(&[first_host, host(2)]).is_ok());
     }
 }

@@ -36,18 +36,18 @@ struct ClusterSection {
 /// directory. `None` if the section `vps` is written in a form to which no key can be added.
 pub fn with_engines(text: &str, folder: &Path) -> Option<String> {
     let line = format!("engines = {}\n", quoted(folder.to_str()?));
-    let is_header = |candidate: &str| {
-        candidate
+    let is_header = |text_line: &str| {
+        text_line
             .split('#')
             .next()
-            .is_some_and(|candidate| candidate.replace([' ', '\t'], "").trim() == "[vps]")
+            .is_some_and(|text_line| text_line.replace([' ', '\t'], "").trim() == "[vps]")
     };
     let lines = text.split_inclusive('\n');
-    let in_section = lines.map(|candidate| {
-        if is_header(candidate) {
-            format!("{}\n{line}", candidate.trim_end())
+    let in_section = lines.map(|text_line| {
+        if is_header(text_line) {
+            format!("{}\n{line}", text_line.trim_end())
         } else {
-            candidate.to_owned()
+            text_line.to_owned()
         }
     });
     let forms = [
@@ -115,11 +115,11 @@ pub fn for_another_cluster(
 pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, RewriteError> {
     let File { host, cluster } = toml::from_str(text)?;
     let path = |path: &Path| {
-        let wrong = || RewriteError::Path {
+        let path_error = || RewriteError::Path {
             key: "host.data",
             path: path.display().to_string(),
         };
-        path.to_str().map(quoted).ok_or_else(wrong)
+        path.to_str().map(quoted).ok_or_else(path_error)
     };
     let [ca, certificate, key, ca_key] = KEY_FILES.map(|name| path(&keys.join(name)));
     let end = cluster.key.span().end;
@@ -129,7 +129,7 @@ pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, Rewrit
         (cluster.certificate.span(), certificate?),
         (cluster.key.span(), key?),
         match cluster.ca_key {
-            Some(named) => (named.span(), ca_key?),
+            Some(ca_key_value) => (ca_key_value.span(), ca_key?),
             None => (end..end, format!("\nca_key = {}", ca_key?)),
         },
     ];
@@ -138,10 +138,10 @@ pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, Rewrit
 
 /// Applies the changes from back to front, so that the remaining ranges stay valid.
 fn replaced(text: &str, mut changes: Vec<(Range<usize>, String)>) -> String {
-    changes.sort_by_key(|(place, _)| std::cmp::Reverse((place.start, place.end)));
+    changes.sort_by_key(|(range, _)| std::cmp::Reverse((range.start, range.end)));
     let mut text = text.to_owned();
-    for (place, new) in changes {
-        text.replace_range(place, &new);
+    for (range, new) in changes {
+        text.replace_range(range, &new);
     }
     text
 }
@@ -152,7 +152,7 @@ fn quoted(text: &str) -> String {
 
 /// `ca.pem` becomes `ca-<mark>.pem`, `data` becomes `data-<mark>`.
 fn marked(key: &'static str, path: &str, mark: &str) -> Result<String, RewriteError> {
-    let wrong = || RewriteError::Path {
+    let path_error = || RewriteError::Path {
         key,
         path: path.to_owned(),
     };
@@ -160,7 +160,7 @@ fn marked(key: &'static str, path: &str, mark: &str) -> Result<String, RewriteEr
     let stem = before
         .file_stem()
         .and_then(|stem| stem.to_str())
-        .ok_or_else(wrong)?;
+        .ok_or_else(path_error)?;
     let extension = before.extension().and_then(|extension| extension.to_str());
     let name = extension.map_or_else(
         || format!("{stem}-{mark}"),
@@ -170,7 +170,7 @@ fn marked(key: &'static str, path: &str, mark: &str) -> Result<String, RewriteEr
         .with_file_name(name)
         .to_str()
         .map(str::to_owned)
-        .ok_or_else(wrong)
+        .ok_or_else(path_error)
 }
 
 #[cfg(test)]

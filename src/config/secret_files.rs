@@ -63,7 +63,7 @@ impl SecretFiles {
     pub fn exposed(&self) -> Option<String> {
         let exposed = self.0.iter().filter(|(path, forbidden)| {
             path.metadata()
-                .is_ok_and(|found| found.permissions().mode() & forbidden != 0)
+                .is_ok_and(|metadata| metadata.permissions().mode() & forbidden != 0)
         });
         let names: Vec<String> = exposed
             .map(|(path, _)| path.display().to_string())

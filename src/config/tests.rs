@@ -86,8 +86,8 @@ fn what_a_host_protects_is_systems_and_networks() {
 
 #[test]
 fn a_syslog_server_is_a_name_or_an_address_with_a_usual_port() {
-    let file = |server: &str, more: &str| {
-        format!("{GOOD}[syslog]\nserver = {server:?}\nca = \"ca.pem\"\n{more}")
+    let file = |server: &str, extra_lines: &str| {
+        format!("{GOOD}[syslog]\nserver = {server:?}\nca = \"ca.pem\"\n{extra_lines}")
     };
     for (text, server, port) in [
         ("logs.example.net", "logs.example.net", 6514),
@@ -101,7 +101,7 @@ fn a_syslog_server_is_a_name_or_an_address_with_a_usual_port() {
             .unwrap();
         assert_eq!((&*syslog.server.to_str(), syslog.port), (server, port));
     }
-    for (server, more, expected) in [
+    for (server, extra_lines, expected) in [
         (
             "tls://logs:6514",
             "",
@@ -116,7 +116,7 @@ fn a_syslog_server_is_a_name_or_an_address_with_a_usual_port() {
         ("logs", "key = \"a.key\"", "both certificate and key"),
     ] {
         assert!(
-            refusal(&file(server, more)).contains(expected),
+            refusal(&file(server, extra_lines)).contains(expected),
             "{expected}"
         );
     }
@@ -194,8 +194,13 @@ fn errors_name_the_key_the_line_and_what_to_do() {
 
 #[test]
 fn reports_are_taken_where_not_anybody_can_send_them() {
-    let with = |lines: &str| GOOD.replacen("[\"eth0\"]\n", &format!("[\"eth0\"]\n{lines}\n"), 1);
-    let hep = |lines: &str| parse(Path::new("palisade.toml"), &with(lines)).unwrap().hep;
+    let config_with =
+        |lines: &str| GOOD.replacen("[\"eth0\"]\n", &format!("[\"eth0\"]\n{lines}\n"), 1);
+    let hep = |lines: &str| {
+        parse(Path::new("palisade.toml"), &config_with(lines))
+            .unwrap()
+            .hep
+    };
     assert_eq!(hep(""), None);
     let local = hep("hep = \"127.0.0.1:9060\"").unwrap();
     assert_eq!(
@@ -229,7 +234,7 @@ fn reports_are_taken_where_not_anybody_can_send_them() {
             "line 22: sensor.hep_key: is not 12",
         ),
     ] {
-        let text = refusal(&with(lines));
+        let text = refusal(&config_with(lines));
         assert!(
             text.contains(expected) && !text.contains("blank"),
             "{lines}: {text}"
@@ -239,9 +244,9 @@ fn reports_are_taken_where_not_anybody_can_send_them() {
 
 #[test]
 fn leases_have_defaults_and_bounds() {
-    let with = |lines: &str| format!("{GOOD}[vps]\n{lines}\n");
+    let config_with = |lines: &str| format!("{GOOD}[vps]\n{lines}\n");
     let leases = |lines: &str| {
-        let config = parse(Path::new("palisade.toml"), &with(lines)).unwrap();
+        let config = parse(Path::new("palisade.toml"), &config_with(lines)).unwrap();
         (config.lease_seconds, config.long_lease_seconds)
     };
     assert_eq!(leases(""), (15, 3_600));
@@ -250,8 +255,8 @@ fn leases_have_defaults_and_bounds() {
         leases("lease_seconds = 10\nlong_lease_seconds = 86400"),
         (10, 86_400)
     );
-    assert!(refusal(&with("lease_seconds = 9")).contains("vps.lease_seconds: 9"));
-    let refused = refusal(&with("long_lease_seconds = 86401"));
+    assert!(refusal(&config_with("lease_seconds = 9")).contains("vps.lease_seconds: 9"));
+    let refused = refusal(&config_with("long_lease_seconds = 86401"));
     assert!(
         refused.contains("vps.long_lease_seconds: 86401 is more than a day"),
         "{refused}"
@@ -265,14 +270,15 @@ fn text_that_is_not_toml_is_refused_with_its_line() {
 
 #[test]
 fn the_surroundings_are_understood_and_what_cannot_be_meant_is_refused() {
-    let with = |lines: &str| GOOD.replacen("[\"eth0\"]\n", &format!("[\"eth0\"]\n{lines}\n"), 1);
-    let told = |lines: &str| {
-        parse(Path::new("palisade.toml"), &with(lines))
+    let config_with =
+        |lines: &str| GOOD.replacen("[\"eth0\"]\n", &format!("[\"eth0\"]\n{lines}\n"), 1);
+    let hints = |lines: &str| {
+        parse(Path::new("palisade.toml"), &config_with(lines))
             .unwrap()
             .network_hints
     };
-    assert_eq!(told(""), NetworkHints::default());
-    let full = told(
+    assert_eq!(hints(""), NetworkHints::default());
+    let full = hints(
         "decoys = [\"198.51.100.128/25\"]\ncanary_users = [\"9999\"]\ntls_ports = [5061, \"5071-5079\"]",
     );
     assert_eq!(
@@ -300,7 +306,7 @@ fn the_surroundings_are_understood_and_what_cannot_be_meant_is_refused() {
         ),
         ("tcp_ports = [0]", "line 21: sensor.tcp_ports: is no port"),
     ] {
-        let text = refusal(&with(lines));
+        let text = refusal(&config_with(lines));
         assert!(text.contains(expected), "{lines}: {text}");
     }
 }

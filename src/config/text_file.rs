@@ -23,14 +23,14 @@ fn look_alike(text: &str) -> Option<String> {
         .err()?
         .span()?
         .start;
-    let place = text.get(..at)?.matches('\n').count();
+    let line_index = text.get(..at)?.matches('\n').count();
     text.lines()
-        .nth(place)?
+        .nth(line_index)?
         .split('#')
         .next()?
         .chars()
         .find_map(|character| {
-            let (what, remedy) = match character {
+            let (description, remedy) = match character {
                 '\u{a0}' | '\u{2000}'..='\u{200f}' | '\u{202f}' | '\u{3000}' | '\u{feff}' => {
                     ("an invisible character", "type the line again")
                 }
@@ -38,8 +38,8 @@ fn look_alike(text: &str) -> Option<String> {
                 _ => return None,
             };
             Some(format!(
-                "line {}: it has {what} (U+{:04X}); {remedy}",
-                place + 1,
+                "line {}: it has {description} (U+{:04X}); {remedy}",
+                line_index + 1,
                 u32::from(character)
             ))
         })
@@ -51,11 +51,14 @@ mod tests {
 
     #[test]
     fn a_character_that_only_looks_right_is_named() {
-        let said = |text: &str| look_alike(text).unwrap();
+        let explanation = |text: &str| look_alike(text).unwrap();
         assert!(
-            said("a = 1\nb =\u{a0}2").starts_with("line 2: it has an invisible character (U+00A0)")
+            explanation("a = 1\nb =\u{a0}2")
+                .starts_with("line 2: it has an invisible character (U+00A0)")
         );
-        assert!(said("a = \u{201c}b\u{201d}").starts_with("line 1: it has a typographic quote"));
+        assert!(
+            explanation("a = \u{201c}b\u{201d}").starts_with("line 1: it has a typographic quote")
+        );
         assert_eq!(look_alike("a = \"\u{201c}b\u{a0}\""), None);
     }
 }

@@ -63,20 +63,27 @@ pub fn load(path: &Path) -> Result<Config, ConfigError> {
 pub fn engines_folder(path: &Path) -> Result<PathBuf, ConfigError> {
     load(path).map(|config| config.engines).or_else(|error| {
         let text = crate::text_file::read_toml(path).unwrap_or_default();
-        let whole = DeTable::parse_recoverable(&text).0;
+        let document = DeTable::parse_recoverable(&text).0;
         let context = Context { path, text: &text };
         let folder = |section, key| {
-            let value = whole.get_ref().get(section)?.get_ref().get(key)?.get_ref();
+            let value = document
+                .get_ref()
+                .get(section)?
+                .get_ref()
+                .get(key)?
+                .get_ref();
             Some(context.resolve(Path::new(value.as_str()?)))
         };
-        let beside = || {
+        let default_folder = || {
             Some(
                 engines::Client::beside(&folder("host", "data")?)
                     .directory()
                     .to_owned(),
             )
         };
-        folder("vps", "engines").or_else(beside).ok_or(error)
+        folder("vps", "engines")
+            .or_else(default_folder)
+            .ok_or(error)
     })
 }
 
@@ -88,7 +95,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         let at = error.span().unwrap_or_default();
         let key = DeTable::parse(text)
             .ok()
-            .and_then(|whole| key_at(whole.get_ref(), &at));
+            .and_then(|document| key_at(document.get_ref(), &at));
         let key = key.map(|key| format!("{key}: ")).unwrap_or_default();
         let path = path.to_owned();
         let reason = format!("{key}{}", error.message());
@@ -228,9 +235,9 @@ impl Context<'_> {
                 self.resolve(key.get_ref()),
             )),
             (None, None) => None,
-            (Some(one), None) | (None, Some(one)) => {
+            (Some(lone_value), None) | (None, Some(lone_value)) => {
                 let reason = "give both certificate and key, or neither".to_owned();
-                return Err(self.refuse("syslog.certificate", one.span(), reason));
+                return Err(self.refuse("syslog.certificate", lone_value.span(), reason));
             }
         };
         let format = section
@@ -387,16 +394,16 @@ impl Context<'_> {
             }
         };
         let subscribers = self.networks("console.subscribers", &section.subscribers)?;
-        if let Some(wrong) = section
+        if let Some(invalid_name) = section
             .names
             .iter()
             .find(|name| ServerName::try_from(name.get_ref().as_str()).is_err())
         {
             let reason = format!(
                 "{:?} is not a name such as \"console.example.net\"",
-                wrong.get_ref()
+                invalid_name.get_ref()
             );
-            return Err(self.refuse("console.names", wrong.span(), reason));
+            return Err(self.refuse("console.names", invalid_name.span(), reason));
         }
         let names = section
             .names
@@ -557,8 +564,8 @@ impl Context<'_> {
             is_daily: section.selftest != Some(false),
             ..Default::default()
         };
-        for named in &section.protects {
-            let text = named.get_ref();
+        for entry in &section.protects {
+            let text = entry.get_ref();
             if let Ok(system) = text.parse::<SocketAddr>() {
                 config.systems.insert((system.ip(), Some(system.port())));
             } else if let Ok(address) = text.parse() {
@@ -569,7 +576,7 @@ impl Context<'_> {
                 let reason = format!(
                     "{text:?} is not an address or network; write \"203.0.113.10:5060\" or \"203.0.113.0/24\""
                 );
-                return Err(self.refuse(KEY, named.span(), reason));
+                return Err(self.refuse(KEY, entry.span(), reason));
             }
         }
         Ok(config)
@@ -736,7 +743,7 @@ impl Context<'_> {
 
 /// The dotted path of the key whose name or value covers the byte range `at`.
 fn key_at(table: &DeTable<'_>, at: &Range<usize>) -> Option<String> {
-    let holds = |span: Range<usize>| span.start <= at.start && at.end <= span.end;
+    let covers = |span: Range<usize>| span.start <= at.start && at.end <= span.end;
     table.iter().find_map(|(name, value)| {
         let segment = name.get_ref();
         let inner = value.get_ref();
@@ -747,7 +754,7 @@ fn key_at(table: &DeTable<'_>, at: &Range<usize>) -> Option<String> {
             .filter_map(|value| value.as_table());
         match tables.find_map(|table| key_at(table, at)) {
             Some(key) => Some(format!("{segment}.{key}")),
-            None => (holds(name.span()) || holds(value.span())).then(|| segment.to_string()),
+            None => (covers(name.span()) || covers(value.span())).then(|| segment.to_string()),
         }
     })
 }

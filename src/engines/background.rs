@@ -43,13 +43,13 @@ pub(crate) fn run<T: Send>(
     // The work gets a thread of its own, since a thread is not always allowed to raise its priority
     // again.
     thread::scope(|scope| {
-        let lowered = || {
+        let work_at_low_priority = || {
             IS_BACKGROUND.set(true);
             lower_thread(rustix::thread::gettid());
             work()
         };
         let worker = thread::Builder::new()
-            .spawn_scoped(scope, lowered)
+            .spawn_scoped(scope, work_at_low_priority)
             .failed_to("start a thread")?;
         worker
             .join()
@@ -59,8 +59,8 @@ pub(crate) fn run<T: Send>(
 
 /// Gives a thread of any process the nice value of work in the background.
 pub(crate) fn lower_thread(id: Pid) {
-    let usual = getpriority_process(Some(rustix::process::getpid())).unwrap_or(0);
-    let _ended = setpriority_process(Some(id), usual + NICE_INCREMENT);
+    let service_nice = getpriority_process(Some(rustix::process::getpid())).unwrap_or(0);
+    let _ended = setpriority_process(Some(id), service_nice + NICE_INCREMENT);
 }
 
 /// The command prefix that makes a background thread's program join the cgroup.

@@ -26,7 +26,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     )
 }
 
-fn compile(source: &str, object: &str, otherwise: &str) -> Result<(), Box<dyn Error>> {
+fn compile(source: &str, object: &str, consequence: &str) -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={source}");
     let object = Path::new(&env::var("OUT_DIR")?).join(object);
     let mut clang = Command::new("clang");
@@ -46,6 +46,6 @@ fn compile(source: &str, object: &str, otherwise: &str) -> Result<(), Box<dyn Er
     if env::var("PALISADE_REQUIRE_XDP").is_ok_and(|value| value == "1") {
         return Err(format!("cannot compile {source}: {cause}").into());
     }
-    println!("cargo::warning=cannot compile {source}: {cause}; {otherwise}");
+    println!("cargo::warning=cannot compile {source}: {cause}; {consequence}");
     Ok(std::fs::write(object, [])?)
 }

@@ -34,12 +34,16 @@ impl Client {
     /// to that directory, not inside it, so that the host's user cannot replace it.
     pub fn beside(data: &Path) -> Self {
         // With the package, the parent of the data directory belongs to the host's user too.
-        let owned = if data.starts_with(PACKAGE_STATE_DIR) {
+        let owned_by_host_user = if data.starts_with(PACKAGE_STATE_DIR) {
             Path::new(PACKAGE_STATE_DIR)
         } else {
             data
         };
-        let mut directory = owned.components().as_path().as_os_str().to_owned();
+        let mut directory = owned_by_host_user
+            .components()
+            .as_path()
+            .as_os_str()
+            .to_owned();
         directory.push("-engines");
         Self::at(directory.into())
     }

@@ -73,8 +73,8 @@ pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
 
 /// Rotates the log if `bytes` more would not fit. LXC stops writing to a file that is too large.
 fn rotate(folder: &Path, bytes: usize) -> io::Result<()> {
-    let is_full =
-        fs::metadata(folder.join(FILE)).is_ok_and(|found| found.len() + bytes as u64 >= FILE_BYTES);
+    let is_full = fs::metadata(folder.join(FILE))
+        .is_ok_and(|metadata| metadata.len() + bytes as u64 >= FILE_BYTES);
     if is_full {
         fs::rename(folder.join(FILE), folder.join(OLDER_FILE))
     } else {
@@ -111,7 +111,7 @@ pub(crate) fn last_lines_of(output: &str) -> Vec<String> {
 
 /// The length of the current log file. It changes when the server prints more.
 pub(crate) fn length(folder: &Path) -> u64 {
-    fs::metadata(folder.join(FILE)).map_or(0, |found| found.len())
+    fs::metadata(folder.join(FILE)).map_or(0, |metadata| metadata.len())
 }
 
 /// Whether the server's last boot message says that systemd is in emergency mode; `None` if the end
@@ -124,11 +124,11 @@ pub(crate) fn is_in_emergency(folder: &Path) -> Option<bool> {
 fn emergency_in(output: &str) -> Option<bool> {
     output.lines().rev().find_map(|line| {
         let is_reached = line.contains("Reached target");
-        let is_about_it = line.contains("Emergency Mode");
-        if (is_reached && is_about_it) || line.contains("You are in emergency mode") {
+        let mentions_emergency = line.contains("Emergency Mode");
+        if (is_reached && mentions_emergency) || line.contains("You are in emergency mode") {
             return Some(true);
         }
-        let is_over = (is_about_it && line.contains("Stopped target"))
+        let is_over = (mentions_emergency && line.contains("Stopped target"))
             || (is_reached && line.contains("Basic System"));
         (is_over || line.starts_with(START_MARK) || line.starts_with("Welcome to "))
             .then_some(false)
@@ -186,7 +186,7 @@ impl ConsoleReader {
 }
 
 fn inode(file: &File) -> Option<u64> {
-    file.metadata().ok().map(|found| found.ino())
+    file.metadata().ok().map(|metadata| metadata.ino())
 }
 
 #[cfg(test)]

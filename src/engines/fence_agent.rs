@@ -135,8 +135,8 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let listener =
         records::remove(&socket).and_then(|()| UnixListener::bind(ShortPath::to(&socket)?));
     let listener = listener.failed_to("open the fence agent's socket")?;
-    let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("wait for frames")?);
-    let state = Arc::new(Mutex::new(State::new(Arc::clone(&frames), since_boot())));
+    let poller = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("wait for frames")?);
+    let state = Arc::new(Mutex::new(State::new(Arc::clone(&poller), since_boot())));
     let shared = Arc::clone(&state);
     let maintenance_state = Arc::clone(&state);
     let maintenance = thread::Builder::new()
@@ -154,10 +154,12 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
         .failed_to("start a thread")?;
     let mut events: Vec<epoll::Event> = Vec::with_capacity(MAX_EVENTS);
     while !maintenance.is_finished() {
-        let next = held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());
-        let timeout = Timespec::try_from(next.saturating_sub(since_boot())).unwrap_or_default();
+        let next_step_at =
+            held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());
+        let timeout =
+            Timespec::try_from(next_step_at.saturating_sub(since_boot())).unwrap_or_default();
         events.clear();
-        let _interrupted = epoll::wait(&frames, spare_capacity(&mut events), Some(&timeout));
+        let _interrupted = epoll::wait(&poller, spare_capacity(&mut events), Some(&timeout));
     }
     Ok(())
 }
@@ -165,20 +167,20 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
 /// Answers one instruction. Returns whether the list of networks or the classifier has changed.
 fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
     let Instruction { orders, classifier } = read_line(stream)?;
-    let is_new = held(state).classifier_ids() != classifier.as_ref();
-    let found = if is_new {
+    let is_new_classifier = held(state).classifier_ids() != classifier.as_ref();
+    let new_classifier = if is_new_classifier {
         classifier.as_ref().and_then(Classifier::find)
     } else {
         None
     };
-    let (has_changes, findings) = held(state).order(orders, found, since_boot());
+    let (has_changes, findings) = held(state).order(orders, new_classifier, since_boot());
     write_line(stream, &Answer { findings, program }).map(|()| has_changes)
 }
 
 /// Creates and removes probe ports. This runs programs, which a hung disk can block, so the state
 /// is not locked meanwhile.
 fn maintain_probe_ports(state: &Mutex<State>, probes: &Probes) {
-    let mut last_problem = None;
+    let mut last_failed_network = None;
     let mut taps = Taps::default();
     while !held(state).is_idle(IDLE_TIMEOUT, since_boot()) {
         if let Ok(interfaces) = Interfaces::read() {
@@ -189,13 +191,15 @@ fn maintain_probe_ports(state: &Mutex<State>, probes: &Probes) {
             for (network, mac) in missing {
                 match Port::open(probes, &interfaces, &network, mac) {
                     Ok(port) => held(state).add_port(port),
-                    Err(problem) if last_problem.as_ref() == Some(&network.name) => drop(problem),
+                    Err(problem) if last_failed_network.as_ref() == Some(&network.name) => {
+                        drop(problem)
+                    }
                     Err(problem) => {
                         tracing::warn!(
                             network = network.name,
                             "cannot make a probe port: {problem}"
                         );
-                        last_problem = Some(network.name);
+                        last_failed_network = Some(network.name);
                     }
                 }
             }

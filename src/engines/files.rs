@@ -41,9 +41,9 @@ pub(crate) fn failed(operation: impl Display) -> impl FnOnce(io::Error) -> Probl
 }
 
 /// Polls a descriptor for up to 50 ms, and returns whether it is ready.
-pub(crate) fn poll_briefly(descriptor: impl AsFd, wanted: PollFlags) -> bool {
+pub(crate) fn poll_briefly(descriptor: impl AsFd, events: PollFlags) -> bool {
     rustix::event::poll(
-        &mut [PollFd::new(&descriptor, wanted)],
+        &mut [PollFd::new(&descriptor, events)],
         Some(&CANCEL_CHECK_INTERVAL),
     )
     .is_ok_and(|ready| ready > 0)
@@ -52,7 +52,7 @@ pub(crate) fn poll_briefly(descriptor: impl AsFd, wanted: PollFlags) -> bool {
 /// Retries a call on a non-blocking descriptor until it no longer would block, or is cancelled.
 pub(crate) fn retry_while_blocked<T>(
     descriptor: impl AsFd,
-    wanted: PollFlags,
+    events: PollFlags,
     context: &CallContext,
     mut call: impl FnMut() -> io::Result<T>,
 ) -> io::Result<T> {
@@ -60,7 +60,7 @@ pub(crate) fn retry_while_blocked<T>(
         context.check().map_err(io::Error::other)?;
         match call() {
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                poll_briefly(&descriptor, wanted);
+                poll_briefly(&descriptor, events);
             }
             result => return result,
         }
@@ -75,7 +75,7 @@ pub(crate) fn make_folder(path: &Path) -> Result<(), Problem> {
 
 /// Removes a file, or a folder with its contents, if it exists.
 pub(crate) fn remove(path: &Path) -> Result<(), Problem> {
-    let is_folder = fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
+    let is_folder = fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_dir());
     if is_folder {
         refuse_mounts(path)?;
     }
@@ -149,33 +149,33 @@ pub(crate) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
 
 /// The names in a folder, sorted.
 pub(crate) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
-    let listed: io::Result<Vec<String>> = fs::read_dir(folder).and_then(|entries| {
+    let listing: io::Result<Vec<String>> = fs::read_dir(folder).and_then(|entries| {
         entries
             .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
             .collect()
     });
-    let mut names = listed.map_err(failed(format_args!("list {}", folder.display())))?;
+    let mut names = listing.map_err(failed(format_args!("list {}", folder.display())))?;
     names.sort();
     Ok(names)
 }
 
 /// Whether a file system is mounted on this folder.
 pub(crate) fn is_mounted(folder: &Path) -> bool {
-    let device = |path: &Path| fs::metadata(path).map(|found| found.dev()).ok();
+    let device = |path: &Path| fs::metadata(path).map(|metadata| metadata.dev()).ok();
     device(folder)
         .is_some_and(|folder_device| Some(folder_device) != folder.parent().and_then(device))
 }
 
 /// The disk space that is allocated to a file, in bytes.
 pub(crate) fn allocated(path: &Path) -> u64 {
-    fs::symlink_metadata(path).map_or(0, |found| found.blocks() * 512)
+    fs::symlink_metadata(path).map_or(0, |metadata| metadata.blocks() * 512)
 }
 
 pub(crate) fn modified_at(path: &Path) -> Result<Timestamp, Problem> {
-    let found =
+    let metadata =
         fs::symlink_metadata(path).map_err(failed(format_args!("read {}", path.display())))?;
     Ok(from_unix_seconds(
-        found.mtime().try_into().unwrap_or_default(),
+        metadata.mtime().try_into().unwrap_or_default(),
     ))
 }
 

@@ -34,53 +34,55 @@ pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> 
     if !geteuid().is_root() {
         return Err(missing("the engine service needs root; run it with `sudo`"));
     }
-    let make = format!("make {}", directory.display());
-    let absolute = std::path::absolute(directory).failed_to(&make)?;
+    let action = format!("make {}", directory.display());
+    let absolute = std::path::absolute(directory).failed_to(&action)?;
     absolute
         .ancestors()
         .skip(1)
-        .try_for_each(|above| check_ancestor(above, user))?;
+        .try_for_each(|ancestor| check_ancestor(ancestor, user))?;
     DirBuilder::new()
         .recursive(true)
         .mode(0o711)
         .create(&absolute)
-        .failed_to(&make)?;
-    let real = fs::canonicalize(&absolute).failed_to(&make)?;
+        .failed_to(&action)?;
+    let real = fs::canonicalize(&absolute).failed_to(&action)?;
     real.ancestors()
         .skip(1)
-        .try_for_each(|above| check_ancestor(above, user))?;
+        .try_for_each(|ancestor| check_ancestor(ancestor, user))?;
     for path in [&absolute, &real] {
-        let found = fs::symlink_metadata(path).failed_to(&make)?;
-        if found.uid() != 0 || (found.is_dir() && found.mode() & 0o002 != 0) {
+        let metadata = fs::symlink_metadata(path).failed_to(&action)?;
+        if metadata.uid() != 0 || (metadata.is_dir() && metadata.mode() & 0o002 != 0) {
             let path = quoted(path.display());
             return Err(invalid(format!(
                 "the engine service's folder {path} must belong to root alone"
             )));
         }
     }
-    fs::set_permissions(&real, Permissions::from_mode(0o711)).failed_to(&make)?;
+    fs::set_permissions(&real, Permissions::from_mode(0o711)).failed_to(&action)?;
     for name in [SERVERS, EPOCHS, CACHE, HOOKS] {
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(real.join(name))
-            .failed_to(&make)?;
+            .failed_to(&action)?;
     }
     Ok(real)
 }
 
-fn check_ancestor(above: &Path, user: User) -> Result<(), Problem> {
-    let Ok(found) = fs::symlink_metadata(above) else {
+fn check_ancestor(ancestor: &Path, user: User) -> Result<(), Problem> {
+    let Ok(metadata) = fs::symlink_metadata(ancestor) else {
         return Ok(());
     };
-    let is_sticky = found.mode() & 0o1000 != 0;
-    let is_writable =
-        found.mode() & 0o002 != 0 || (found.mode() & 0o020 != 0 && found.gid() == user.gid);
-    if user.uid != 0 && (found.uid() == user.uid || (found.is_dir() && is_writable && !is_sticky)) {
+    let is_sticky = metadata.mode() & 0o1000 != 0;
+    let is_writable = metadata.mode() & 0o002 != 0
+        || (metadata.mode() & 0o020 != 0 && metadata.gid() == user.gid);
+    if user.uid != 0
+        && (metadata.uid() == user.uid || (metadata.is_dir() && is_writable && !is_sticky))
+    {
         return Err(invalid(format!(
             "the host's user can change {}, so the engine service's folder cannot be below it; \
              set vps.engines to a place like /var/lib/palisade-engines",
-            quoted(above.display())
+            quoted(ancestor.display())
         )));
     }
     Ok(())
@@ -97,14 +99,15 @@ pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem>
     umask(Mode::RWXG | Mode::RWXO);
     let lock = File::create(path).failed_to("open the service's lock")?;
     let start = Instant::now();
-    let is_ours = wait_for(OLD_SERVICE_EXIT_TIMEOUT, || {
+    let is_acquired = wait_for(OLD_SERVICE_EXIT_TIMEOUT, || {
         // An `fcntl` lock is used, since it reveals the holder's PID and children do not inherit
         // it.
         if let Ok(Some(Flock {
             pid: Some(holder), ..
         })) = fcntl_getlk(&lock, &FlockType::WriteLock.into())
         {
-            let _ended = kill_process(
+            // Fails only if the holder has just exited.
+            let _ = kill_process(
                 holder,
                 if start.elapsed() < timeout {
                     Signal::TERM
@@ -115,7 +118,7 @@ pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem>
         }
         fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
     });
-    if is_ours {
+    if is_acquired {
         Ok(lock)
     } else {
         Err(failed(

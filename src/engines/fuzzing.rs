@@ -26,7 +26,7 @@ pub fn agent(bytes: &[u8]) {
                 let part = agent::decoded(&response, "buf-b64").unwrap_or_default();
                 assert!(exit.output.len() + exit.errors.len() + part.len() <= bytes.len());
             }
-            Err(why) => assert!(!agent::refusal(&why).detail.contains(char::is_control)),
+            Err(error) => assert!(!agent::refusal(&error).detail.contains(char::is_control)),
         }
     }
 }

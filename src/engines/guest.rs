@@ -80,10 +80,10 @@ fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
         tracing::warn!(%error, "a new server keeps files that do not suit a container");
     }
     hosts::remove_added_lines(files).failed_to("write /etc/hosts")?;
-    let before = Launch::read(draft)?;
-    let mut launch = before.clone();
+    let original = Launch::read(draft)?;
+    let mut launch = original.clone();
     first_boot::prepare(files, &mut launch).failed_to("prepare the first-boot script")?;
-    if launch.command == before.command {
+    if launch.command == original.command {
         Ok(())
     } else {
         records::write(&draft.join(launch::FILE), &launch)

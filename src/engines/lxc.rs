@@ -103,17 +103,17 @@ impl ServerEngine for Lxc {
         names.write(&server_dir.folder)?;
         crate::guest::update(volume, definition, &names);
         seccomp::write(server_dir, volume)?;
-        let first = FirstProcess::of(&launch)?;
+        let first_process = FirstProcess::of(&launch)?;
         let port_lines = filter::lxc_lines(&server_dir.name, definition);
         let config = config::render(
             &server_dir.name,
             definition,
             &names,
-            &first.launch,
+            &first_process.launch,
             &config::Machine::probe(),
         ) + &config::text_of(
             &[
-                first.config_lines,
+                first_process.config_lines,
                 lxcfs::config_lines(),
                 limits::config_lines(server_dir),
                 port_lines,
@@ -158,7 +158,7 @@ impl ServerEngine for Lxc {
             .arg(&server_dir.name)
             .arg(&server_dir.folder)
             .arg(&rootfs)
-            .args(&first.arguments);
+            .args(&first_process.arguments);
         let started = program::run(&mut command, &CallContext::default());
         Container::find(server_dir)
             .filter(|container| container.init().is_some())
@@ -185,14 +185,14 @@ impl ServerEngine for Lxc {
         };
         // Snapshots of several subvolumes are consistent only if nothing writes between them.
         let volume = store.volume(server_dir.server)?;
-        let may_go_on = !volume.as_deref().is_some_and(has_subvolumes);
-        let listener = audio::AudioDetector::default();
+        let may_skip_freeze = !volume.as_deref().is_some_and(has_subvolumes);
+        let audio_detector = audio::AudioDetector::default();
         let has_call = || {
-            may_go_on
+            may_skip_freeze
                 && container
                     .as_ref()
                     .and_then(Container::init)
-                    .is_some_and(|init| listener.has_traffic(&init))
+                    .is_some_and(|init| audio_detector.has_traffic(&init))
         };
         if has_call() {
             return store.snapshot(server_dir.server, point, None, context);
@@ -200,15 +200,15 @@ impl ServerEngine for Lxc {
         // Flush before the freeze: writing cached data takes most of a snapshot's time.
         if let Some(volume) = volume {
             File::open(volume)
-                .and_then(|open| Ok(rustix::fs::syncfs(open)?))
+                .and_then(|volume_file| Ok(rustix::fs::syncfs(volume_file)?))
                 .failed_to("flush the pool")?;
         }
         // Check again, since a phone call may have begun during the flush.
-        let pause: Pause<'_> = &|instant| {
+        let pause: Pause<'_> = &|take_snapshot| {
             if has_call() {
-                instant()
+                take_snapshot()
             } else {
-                cgroups.while_frozen(instant)
+                cgroups.while_frozen(take_snapshot)
             }
         };
         store.snapshot_paused(server_dir.server, point, pause, context)
@@ -220,7 +220,8 @@ impl ServerEngine for Lxc {
     fn clean_up(&self, server_dir: &ServerDir) {
         let links = netlink::links().unwrap_or_default();
         for port in filter::PortFiles(&server_dir.folder).ports(&links) {
-            let _may_go_by_itself_meanwhile = ports::remove(port);
+            // The kernel may remove the port by itself meanwhile.
+            let _ = ports::remove(port);
         }
     }
 
@@ -232,7 +233,7 @@ impl ServerEngine for Lxc {
 /// Returns a volume's launch settings. Fails unless the volume holds a container.
 fn check_volume(volume: &Path) -> Result<Launch, Problem> {
     let launch = Launch::read(volume)?;
-    if !fs::symlink_metadata(volume.join(ROOTFS)).is_ok_and(|found| found.is_dir()) {
+    if !fs::symlink_metadata(volume.join(ROOTFS)).is_ok_and(|metadata| metadata.is_dir()) {
         return Err(invalid(format!("the volume has no folder {ROOTFS}")));
     }
     Ok(launch)
@@ -259,7 +260,7 @@ pub(crate) fn update_files(server_dir: &ServerDir, volume: &Path, definition: &R
 /// monitor writes about a megabyte of console output a second.
 pub(crate) fn slow_down_monitor(server_dir: &ServerDir, is_slow: bool) {
     if let Some(Err(error)) = Container::find(server_dir)
-        .and_then(|found| cgroup::limit_monitor(&found.monitor, is_slow.then_some(Cpus(2))))
+        .and_then(|container| cgroup::limit_monitor(&container.monitor, is_slow.then_some(Cpus(2))))
     {
         tracing::warn!("vps" = %server_dir.server, "cannot limit the rate of a container's output: {error}");
     }
@@ -325,13 +326,15 @@ impl Container {
 /// Whether the container's init is ready for a signal. Linux drops a signal to PID 1 unless that
 /// process handles or blocks it.
 fn is_ready_for_signal(init: &Process, signal: i32) -> bool {
-    let has = |set| {
+    let has_signal_in = |set| {
         let bits = init
             .status(set)
             .and_then(|bits| u64::from_str_radix(&bits, 16).ok());
         bits.is_some_and(|bits| bits >> (signal - 1) & 1 == 1)
     };
-    has("SigCgt") || has("SigBlk") || init.age().is_none_or(|age| age >= READY_TIMEOUT)
+    has_signal_in("SigCgt")
+        || has_signal_in("SigBlk")
+        || init.age().is_none_or(|age| age >= READY_TIMEOUT)
 }
 
 impl Guest for Container {

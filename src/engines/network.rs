@@ -45,9 +45,9 @@ use crate::program;
 const LINK_LOCAL_PREFIX_LEN: u8 = 64;
 
 /// Runs `ip` with these space-separated arguments, which must come from validated values.
-pub(crate) fn ip(words: &str) -> Result<String, Problem> {
+pub(crate) fn ip(arguments: &str) -> Result<String, Problem> {
     program::run(
-        program::command("ip").args(words.split(' ')),
+        program::command("ip").args(arguments.split(' ')),
         &CallContext::default(),
     )
 }
@@ -64,13 +64,13 @@ fn gateway_address(nic: &NicConfig) -> IpNet {
 
 /// Gives an interface of the host the address of a NIC's gateway.
 pub(crate) fn add_gateway_address(interface: &str, nic: &NicConfig) -> Result<(), Problem> {
-    let more = match nic.gateway {
+    let options = match nic.gateway {
         IpAddr::V6(_) => " nodad",
         IpAddr::V4(address) if address.is_link_local() => " scope link",
         IpAddr::V4(_) => "",
     };
     ip(&format!(
-        "address add {} dev {interface}{more}",
+        "address add {} dev {interface}{options}",
         gateway_address(nic)
     ))
     .map(drop)
@@ -101,10 +101,10 @@ pub(crate) fn nics(names: &NicNames) -> Result<Vec<(String, Mac)>, Problem> {
         .filter_map(nic)
         .collect();
     nics.sort_by_key(|(number, _)| *number);
-    let named = |(number, mac)| (names.name_of(number), mac);
+    let with_name = |(number, mac)| (names.name_of(number), mac);
     Ok(nics
         .into_iter()
         .take(ServerSpec::MAX_NICS)
-        .map(named)
+        .map(with_name)
         .collect())
 }

@@ -16,9 +16,9 @@ pub(crate) fn of_container(
     snmp: &Path,
 ) -> ResourcePressure {
     let read = |controller, file, name| number_after(&folder(controller)?.join(file), name);
-    let v1 = read("cpu", "cpu.stat", "throttled_time ").map(|nanos| nanos / 1_000);
+    let throttled_v1 = read("cpu", "cpu.stat", "throttled_time ").map(|nanos| nanos / 1_000);
     ResourcePressure {
-        throttled: v1
+        throttled: throttled_v1
             .or_else(|| read("", "cpu.stat", "throttled_usec "))
             .unwrap_or(0),
         cpu_pressure: read("", "cpu.pressure", "total=").unwrap_or(0),

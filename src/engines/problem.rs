@@ -43,11 +43,11 @@ pub(crate) fn quoted(value: impl Display) -> String {
 
 /// Turns an IO error into a [`Problem`] that names the failed action: "cannot ACTION: ERROR".
 pub(crate) trait IoContext<T> {
-    fn failed_to(self, what: impl Display) -> Result<T, Problem>;
+    fn failed_to(self, action: impl Display) -> Result<T, Problem>;
 }
 
 impl<T, E: Into<io::Error>> IoContext<T> for Result<T, E> {
-    fn failed_to(self, what: impl Display) -> Result<T, Problem> {
+    fn failed_to(self, action: impl Display) -> Result<T, Problem> {
         self.map_err(|error| {
             let error = error.into();
             let is_full = matches!(
@@ -59,7 +59,7 @@ impl<T, E: Into<io::Error>> IoContext<T> for Result<T, E> {
             } else {
                 ProblemCode::EngineFailed
             };
-            Problem::new(code, format_args!("cannot {what}: {error}"))
+            Problem::new(code, format_args!("cannot {action}: {error}"))
         })
     }
 }

@@ -166,15 +166,17 @@ impl Process {
 
     /// Whether a thread of the process or of a descendant runs, or waits for a processor or a disk.
     pub(crate) fn is_any_thread_active(&self) -> bool {
-        let mut waiting = self.children();
+        let mut unvisited = self.children();
         let mut is_active = self.has_active_thread();
         for _ in 0..MAX_DESCENDANTS {
             if is_active {
                 break;
             }
-            let Some(process) = waiting.pop() else { break };
+            let Some(process) = unvisited.pop() else {
+                break;
+            };
             is_active = process.has_active_thread();
-            waiting.extend(process.children());
+            unvisited.extend(process.children());
         }
         is_active
     }
@@ -191,11 +193,13 @@ impl Process {
     /// Sends a signal. Does nothing if the process has exited.
     pub(crate) fn signal(&self, number: i32) {
         if let Some(signal) = Signal::from_named_raw(number) {
-            let _ended = pidfd_send_signal(&self.folder, signal);
+            // Fails if the process has exited.
+            let _ = pidfd_send_signal(&self.folder, signal);
         } else if !self.has_ended() {
             // rustix has no safe way to send a real-time signal, which systemd needs to halt.
             let script = format!("kill -{number} {}", self.id);
-            let _ended = program::run(
+            // Fails if the process has exited.
+            let _ = program::run(
                 program::command("sh").args(["-c", &script]),
                 &CallContext::default(),
             );
@@ -223,12 +227,12 @@ impl Process {
                 Some(LinkNameSpaceType::Network),
             )?)
         };
-        let inside = || {
+        let enter_and_work = || {
             enter()
                 .failed_to("enter the server's network")
                 .and_then(|()| work())
         };
-        thread::scope(|scope| scope.spawn(inside).join())
+        thread::scope(|scope| scope.spawn(enter_and_work).join())
             .unwrap_or_else(|_| Err(failed("a thread failed")))
     }
 }

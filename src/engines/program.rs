@@ -120,8 +120,9 @@ fn output(
     context: &CallContext,
     watch: impl FnMut(),
 ) -> Result<File, Problem> {
-    let (output, theirs) = memory_file().map_err(failed("make room for a program's output"))?;
-    RunningProgram::start(command.stdout(theirs))?
+    let (output, child_stdout) =
+        memory_file().map_err(failed("make room for a program's output"))?;
+    RunningProgram::start(command.stdout(child_stdout))?
         .finish(context, watch)
         .map(|()| output)
 }
@@ -160,9 +161,9 @@ pub(crate) fn read_from<T>(
 ) -> Result<T, Problem> {
     let mut running = RunningProgram::start(command.stdout(Stdio::piped()))?;
     let mut pipe = Pipe::new(running.child.stdout.take().map(OwnedFd::from), context)?;
-    let found = read(&mut pipe).map_err(failed(format_args!("read from `{}`", running.name)))?;
+    let value = read(&mut pipe).map_err(failed(format_args!("read from `{}`", running.name)))?;
     running.finish(context, || {})?;
-    Ok(found)
+    Ok(value)
 }
 
 /// Runs a program while `write` feeds its input. Error messages call the program `name`.
@@ -174,19 +175,19 @@ pub(crate) fn write_to(
 ) -> Result<(), Problem> {
     let mut running = RunningProgram::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
     running.name = name.to_owned();
-    let written = write(&mut Pipe::new(
+    let write_result = write(&mut Pipe::new(
         running.child.stdin.take().map(OwnedFd::from),
         context,
     )?);
     // If the program stopped reading, its own error explains more than the broken pipe.
-    if written
+    if write_result
         .as_ref()
         .err()
         .is_none_or(|error| error.kind() == ErrorKind::BrokenPipe)
     {
         running.finish(context, || {})?;
     }
-    written.map_err(failed(format_args!("write to `{}`", running.name)))
+    write_result.map_err(failed(format_args!("write to `{}`", running.name)))
 }
 
 /// The service's end of a pipe. A read or write stops waiting when the call is cancelled.
@@ -240,22 +241,24 @@ struct RunningProgram {
 
 impl RunningProgram {
     fn start(command: &mut Command) -> Result<Self, Problem> {
-        let all = Vec::from_iter(command.get_args());
+        let arguments = Vec::from_iter(command.get_args());
         // The script that joins a cgroup has one argument before the program.
-        let joins = all.iter().rposition(|word| *word == cgroups::JOIN_SCRIPT);
-        let before = joins.map_or(
-            SETPRIV_ARGUMENTS.len() + without_oom_protection().len(),
-            |at| at + 2,
-        );
-        let words: Vec<_> = all
+        let join_script_index = arguments
             .iter()
-            .skip(before)
+            .rposition(|word| *word == cgroups::JOIN_SCRIPT);
+        let prefix_length = join_script_index.map_or(
+            SETPRIV_ARGUMENTS.len() + without_oom_protection().len(),
+            |index| index + 2,
+        );
+        let name_parts: Vec<_> = arguments
+            .iter()
+            .skip(prefix_length)
             .take(2)
             .map(|word| word.to_string_lossy())
             .collect();
-        let name = words.join(" ");
+        let name = name_parts.join(" ");
         let started = memory_file()
-            .and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));
+            .and_then(|(errors, child_stderr)| Ok((command.stderr(child_stderr).spawn()?, errors)));
         let (child, errors) = started.map_err(failed(format_args!("start `{name}`")))?;
         Ok(Self {
             child,
@@ -265,21 +268,21 @@ impl RunningProgram {
     }
 
     fn finish(&mut self, context: &CallContext, mut watch: impl FnMut()) -> Result<(), Problem> {
-        let waiting = || failed(format!("wait for `{}`", self.name));
-        let end = rustix::process::pidfd_open(Pid::from_child(&self.child), PidfdFlags::empty());
-        let end = end.map_err(io::Error::from).map_err(waiting())?;
-        while !poll_briefly(end.as_fd(), PollFlags::IN) {
+        let wait_error = || failed(format!("wait for `{}`", self.name));
+        let pidfd = rustix::process::pidfd_open(Pid::from_child(&self.child), PidfdFlags::empty());
+        let pidfd = pidfd.map_err(io::Error::from).map_err(wait_error())?;
+        while !poll_briefly(pidfd.as_fd(), PollFlags::IN) {
             context.check()?;
             watch();
         }
-        let status = self.child.wait().map_err(waiting())?;
+        let status = self.child.wait().map_err(wait_error())?;
         if status.success() {
             return Ok(());
         }
         let errors = text_of(&self.errors);
         let is_full = ["No space left", "out of space", "quota exceeded"]
             .iter()
-            .any(|words| errors.contains(words));
+            .any(|phrase| errors.contains(phrase));
         let code = if is_full {
             ProblemCode::NoSpace
         } else {

@@ -158,7 +158,8 @@ impl ServerEngine for Qemu {
         if std::fs::remove_file(server_dir.folder.join("tap")).is_ok() {
             let links = netlink::links().unwrap_or_default();
             for port in ports_among(server_dir, &links) {
-                let _best_effort = ports::remove(port);
+                // Best effort: the rest of the clean-up goes on.
+                let _ = ports::remove(port);
             }
         }
         jail::cgroup(server_dir).remove();
@@ -245,12 +246,14 @@ pub(crate) fn launch(
     };
     // Attach the taps before QEMU starts, so that a killed service leaves no machine
     // unattached.
-    let made = bridges()
+    let ports_result = bridges()
         .try_for_each(|((number, bridge), tap)| make_port(server_dir, number, &tap, bridge));
-    made.and_then(|()| run(&mut command, server_dir, volume, arriving.is_some()))
+    ports_result
+        .and_then(|()| run(&mut command, server_dir, volume, arriving.is_some()))
         .inspect_err(|_| Qemu.clean_up(server_dir))?;
     // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
-    let _shown_as_impaired = bridges().try_for_each(|((_, bridge), tap)| {
+    // After a failure the server is shown as impaired.
+    let _ = bridges().try_for_each(|((_, bridge), tap)| {
         with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
     });
     Qemu.find(server_dir)
@@ -268,19 +271,19 @@ fn run(
     let Some(disk) = CephDisk::of(volume)? else {
         return start(command);
     };
-    let opened = disk.open(image::disk_bytes(&volume.join(DISK))?, || {
+    let open_result = disk.open(image::disk_bytes(&volume.join(DISK))?, || {
         start(command.arg("-S"))
     });
     let Some(machine) = Machine::find(server_dir) else {
-        return opened;
+        return open_result;
     };
-    let go_on = || {
+    let resume = || {
         Qmp::connect(&server_dir.folder, jobs::TIMEOUT)?
             .ask("cont", json!({}))
             .map(drop)
     };
-    opened
-        .and_then(|()| if is_arriving { Ok(()) } else { go_on() })
+    open_result
+        .and_then(|()| if is_arriving { Ok(()) } else { resume() })
         .inspect_err(|_| drop(machine.kill()))
 }
 
@@ -351,7 +354,7 @@ fn add_devices(
         "-serial",
         "chardev:console",
     ]);
-    let request = if iso::is_inserted(definition) {
+    let boot_order = if iso::is_inserted(definition) {
         ",bootindex=1"
     } else {
         ""
@@ -359,7 +362,7 @@ fn add_devices(
     command.args(disk_arguments(&volume.join(DISK))?);
     command.args([
         "-device",
-        &format!("virtio-blk-pci,drive={}{request}", copy::DISK_NODE),
+        &format!("virtio-blk-pci,drive={}{boot_order}", copy::DISK_NODE),
         "-device",
         "virtio-rng-pci",
     ]);
@@ -451,7 +454,7 @@ fn help() -> Result<String, Problem> {
 /// The memory size of a new machine. Before version 9, QEMU loses writes of an emulated CPU during
 /// a migration if the size is a multiple of 256 KiB.
 fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64, Problem> {
-    let major = |help: String| {
+    let major_version = |help: String| {
         help.split_once("version ")?
             .1
             .split('.')
@@ -459,7 +462,8 @@ fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64,
             .parse::<u32>()
             .ok()
     };
-    let loses_writes = accelerator.is_emulated() && major(help()?) < Some(9);
+    let loses_writes = accelerator.is_emulated() && major_version(help()?) < Some(9);
+    // Round down to whole MiB, and add 8 KiB to avoid such a multiple.
     Ok((definition.memory_bytes >> 20 << 20) + if loses_writes { 8 << 10 } else { 0 })
 }
 
@@ -622,9 +626,11 @@ impl Guest for Machine {
         }
         let start = Instant::now();
         // A paused guest does not see the power button.
-        let _killed_in_the_end = self.resume();
+        // If this fails, the machine is killed in the end.
+        let _ = self.resume();
         while start.elapsed() < grace && !self.has_ended() {
-            let _ended_or_busy = self.ask("system_powerdown", json!({}));
+            // Fails if QEMU has ended or is busy.
+            let _ = self.ask("system_powerdown", json!({}));
             wait_for(
                 POWER_BUTTON_INTERVAL.min(grace.saturating_sub(start.elapsed())),
                 || self.has_ended(),
@@ -702,12 +708,12 @@ impl Guest for Machine {
         if self
             .connect()
             .and_then(|mut qmp| status(&mut qmp))
-            .is_ok_and(|now| now == "prelaunch")
+            .is_ok_and(|state| state == "prelaunch")
         {
             return drop(self.kill());
         }
-        let _left_for_the_next_snapshot =
-            self.connect().and_then(|mut qmp| qmp.close_passed_files());
+        // After a failure the next snapshot closes the files.
+        let _ = self.connect().and_then(|mut qmp| qmp.close_passed_files());
         serial::recover(self);
         if let Err(problem) = migration::recover(self).and(agent::thaw(self)) {
             tracing::warn!("vps" = %self.server_dir.server, "cannot finish what an earlier service began: {problem}");

@@ -73,7 +73,7 @@ pub(crate) fn provide_synced(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
 fn has_contents(path: &Path, bytes: &[u8]) -> bool {
     open_regular_file(path)
         .and_then(contents)
-        .is_ok_and(|found| found == bytes)
+        .is_ok_and(|existing| existing == bytes)
 }
 
 fn replace(path: &Path, value: &impl Serialize, commit: Commit) -> Result<(), Problem> {
@@ -104,14 +104,14 @@ pub(crate) fn open_regular_file(path: &Path) -> io::Result<File> {
 }
 
 /// Reopens an `O_PATH` descriptor for reading, if it refers to a regular file.
-pub(crate) fn reopen_regular_file(found: &OwnedFd) -> io::Result<File> {
-    if FileType::from_raw_mode(rustix::fs::fstat(found)?.st_mode) != FileType::RegularFile {
+pub(crate) fn reopen_regular_file(descriptor: &OwnedFd) -> io::Result<File> {
+    if FileType::from_raw_mode(rustix::fs::fstat(descriptor)?.st_mode) != FileType::RegularFile {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
             "it is not a regular file",
         ));
     }
-    File::open(path_of(found))
+    File::open(path_of(descriptor))
 }
 
 /// A path that leads to an open file for as long as it stays open.
@@ -141,7 +141,8 @@ pub(crate) fn last_bytes(path: &Path, count: usize) -> String {
     let Ok(mut file) = File::open(path) else {
         return String::new();
     };
-    let _shorter_than_that = file.seek(SeekFrom::End(-(count as i64)));
+    // Fails if the file is shorter; it is then read from its start.
+    let _ = file.seek(SeekFrom::End(-(count as i64)));
     String::from_utf8_lossy(&contents(file).unwrap_or_default())
         .trim()
         .to_owned()
@@ -150,7 +151,7 @@ pub(crate) fn last_bytes(path: &Path, count: usize) -> String {
 /// Removes a file or a whole folder, if it exists. It follows no link.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     match fs::symlink_metadata(path) {
-        Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+        Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(path),
         Ok(_) => fs::remove_file(path),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),

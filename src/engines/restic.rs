@@ -72,16 +72,16 @@ impl<'a> Repository<'a> {
         context: &'a CallContext,
     ) -> Result<Self, Problem> {
         let location = Location::parse(access)?;
-        let lacks = |program, package| {
+        let not_installed = |program, package| {
             missing(format!(
                 "{program} is not installed; run `apt install {package}`"
             ))
         };
-        let program = program::find("restic").ok_or_else(|| lacks("restic", "restic"))?;
+        let program = program::find("restic").ok_or_else(|| not_installed("restic", "restic"))?;
         match &location.backend {
             Backend::Folder(folder) => check_folder(folder, service, pools)?,
             Backend::Ssh(_) if !program::is_installed("ssh") => {
-                return Err(lacks("ssh", "openssh-client"));
+                return Err(not_installed("ssh", "openssh-client"));
             }
             Backend::Ssh(host) | Backend::Web(host) => check_host(host)?,
         }
@@ -131,8 +131,8 @@ impl<'a> Repository<'a> {
         self.run(
             &Call::reading(&["snapshots", "--json", "--tag", tag]),
             &mut |line| {
-                if let Ok(found) = serde_json::from_slice::<Option<Vec<_>>>(line) {
-                    listing = Some(Listing::of(&found.unwrap_or_default()));
+                if let Ok(snapshots) = serde_json::from_slice::<Option<Vec<_>>>(line) {
+                    listing = Some(Listing::of(&snapshots.unwrap_or_default()));
                 }
             },
         )?;
@@ -143,41 +143,41 @@ impl<'a> Repository<'a> {
 
 /// Accepts a folder that only root can change, and that is empty or a repository.
 fn check_folder(folder: &Path, service: &Path, pools: Option<Vec<String>>) -> Result<(), Problem> {
-    let shown = quoted(folder.display());
+    let quoted_folder = quoted(folder.display());
     let may_create = pools.is_some();
-    let taken = [
+    let reserved_paths = [
         pools.unwrap_or_default(),
         vec![service.display().to_string()],
     ]
     .concat();
-    let refuse = |why: &str| {
+    let refuse = |reason: &str| {
         invalid(format!(
-            "{shown} {why}; name an empty folder that only root can change, such as /srv/restic"
+            "{quoted_folder} {reason}; name an empty folder that only root can change, such as /srv/restic"
         ))
     };
-    let flaw = |folder: &Path| folder_flaw(&folder.to_string_lossy(), &taken);
+    let flaw = |folder: &Path| folder_flaw(&folder.to_string_lossy(), &reserved_paths);
     if fs::symlink_metadata(folder).is_err() {
         let Some(parent) = folder
             .parent()
             .filter(|parent| may_create && parent.is_dir())
         else {
             return Err(missing(format!(
-                "this host has no folder {shown}; a repository in a folder must be mounted at the same \
+                "this host has no folder {quoted_folder}; a repository in a folder must be mounted at the same \
                  path on every host that uses it"
             )));
         };
-        flaw(parent).map_or(Ok(()), |why| {
-            Err(refuse(&format!("is in a folder that {why}")))
+        flaw(parent).map_or(Ok(()), |reason| {
+            Err(refuse(&format!("is in a folder that {reason}")))
         })?;
         DirBuilder::new()
             .mode(0o700)
             .create(folder)
-            .failed_to(format_args!("make {shown}"))?;
+            .failed_to(format_args!("make {quoted_folder}"))?;
     }
-    flaw(folder).map_or(Ok(()), |why| Err(refuse(why)))?;
+    flaw(folder).map_or(Ok(()), |reason| Err(refuse(reason)))?;
     let is_repository = folder.join("config").is_file() && folder.join("keys").is_dir();
     let mut entries = fs::read_dir(folder)
-        .failed_to(format_args!("read {shown}"))?
+        .failed_to(format_args!("read {quoted_folder}"))?
         .flatten();
     if is_repository
         || entries.all(|entry| {
@@ -198,7 +198,7 @@ fn check_host(host: &str) -> Result<(), Problem> {
         .to_socket_addrs()
         .into_iter()
         .flatten()
-        .map(|found| found.ip());
+        .map(|address| address.ip());
     addresses.find(|address| location::is_forbidden(*address)).map_or(Ok(()), |address| {
         Err(invalid(format!(
             "{} has the address {address}, which is link-local or reserved; name the backup server's own",

@@ -304,13 +304,13 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
             .and_then(|leases| leases.grace(server_dir.server))
             .unwrap_or(DEFAULT_GRACE_PERIOD);
         runs::remove_record(server_dir);
-        let stopped = guest(server_dir).map(|guest| guest.stop(grace)).transpose();
+        let result = guest(server_dir).map(|guest| guest.stop(grace)).transpose();
         clean_up(server_dir);
-        stopped.map(drop)
+        result.map(drop)
     };
-    let all = server_dirs.all();
-    let stopped: Result<(), Problem> = thread::scope(|scope| {
-        let stops: Vec<_> = all
+    let all_dirs = server_dirs.all();
+    let result: Result<(), Problem> = thread::scope(|scope| {
+        let stops: Vec<_> = all_dirs
             .iter()
             .map(|server_dir| scope.spawn(|| stop(server_dir)))
             .collect();
@@ -319,7 +319,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
             .filter_map(|stop| stop.join().ok())
             .collect()
     });
-    let stopped = stopped
+    let result = result
         .and(Pools::disconnect_images(&directory))
         .and(crate::fence_agent::end(&directory));
     // Remove NAT last, since a telephone system unregisters from its carrier while it stops.
@@ -327,8 +327,8 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         .remove()
         .and(Router::open(&server_dirs).remove());
     // A server that could not be stopped keeps its filter.
-    let stopped = stopped.and_then(|()| GuardTables::open(&directory, &server_dirs.tag).remove());
-    stopped
+    let result = result.and_then(|()| GuardTables::open(&directory, &server_dirs.tag).remove());
+    result
         .and_then(|()| Filters::new(&server_dirs).remove())
         .and(nat_removed)
         .and(server_dirs.serve_dhcp())
@@ -336,11 +336,15 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
 
 impl Service {
     fn accept(self: &Arc<Self>, listener: &UnixListener) {
-        let second = Timespec {
+        let one_second = Timespec {
             tv_sec: 1,
             tv_nsec: 0,
         };
-        if poll(&mut [PollFd::new(listener, PollFlags::IN)], Some(&second)) != Ok(1) {
+        if poll(
+            &mut [PollFd::new(listener, PollFlags::IN)],
+            Some(&one_second),
+        ) != Ok(1)
+        {
             return;
         }
         let Ok((stream, _)) = listener.accept() else {

@@ -40,7 +40,7 @@ pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
 pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, Problem> {
     let directory = folder::prepare(client.directory(), User::find(&uid.to_string())?)?;
     let log = directory.join("service.log");
-    if fs::metadata(&log).is_ok_and(|found| found.len() > MAX_LOG_BYTES) {
+    if fs::metadata(&log).is_ok_and(|metadata| metadata.len() > MAX_LOG_BYTES) {
         records::remove(&log).failed_to("remove the service's log")?;
     }
     let output = File::options()
@@ -68,13 +68,13 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
         .stderr(output);
     let mut child = command.spawn().failed_to("start the engine service")?;
     let mut has_failed = false;
-    let answers = wait_for(START_TIMEOUT, || {
+    let is_decided = wait_for(START_TIMEOUT, || {
         let status = child.try_wait().ok().flatten();
         has_failed = status.is_some_and(|status| status.code().is_some());
         // If a signal ended the child, another service has replaced it, which is just as good.
         has_failed || service_pid(&directory).is_ok_and(|id| id == child.id() || status.is_some())
     });
-    if answers && !has_failed {
+    if is_decided && !has_failed {
         return Ok(child);
     }
     let last_line = records::tail(&log)

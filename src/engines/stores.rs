@@ -267,13 +267,16 @@ pub trait VolumeStore: Send + Sync {
 
     /// The snapshots that can be the base of an incremental stream of `point`, the best first.
     fn bases(&self, server: ServerId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
-        let all = self.snapshots(server)?;
-        let older = all.iter().take_while(|other| other.point != point).count();
-        Ok(all
+        let snapshots = self.snapshots(server)?;
+        let older_count = snapshots
             .iter()
-            .take(older)
+            .take_while(|other| other.point != point)
+            .count();
+        Ok(snapshots
+            .iter()
+            .take(older_count)
             .rev()
-            .chain(all.iter().skip(older + 1))
+            .chain(snapshots.iter().skip(older_count + 1))
             .copied()
             .collect())
     }

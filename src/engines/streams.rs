@@ -38,19 +38,19 @@ pub async fn copy(
     request: &TransferRequest,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    let (connected, mut waiting) = tokio::sync::mpsc::channel(MAX_STREAMS);
+    let (connection_sender, mut connection_receiver) = tokio::sync::mpsc::channel(MAX_STREAMS);
     let connect = move || {
         let pair = tokio::net::UnixStream::pair().map_err(local::unreachable);
-        std::future::ready(pair.map(|(near, far)| {
+        std::future::ready(pair.map(|(sender_end, receiver_end)| {
             // If this send fails, the far end is dropped, and the sender sees a closed connection.
-            let _ = connected.try_send(far);
-            near
+            let _ = connection_sender.try_send(receiver_end);
+            sender_end
         }))
     };
     let receiving = async {
-        while let Some(far) = waiting.recv().await {
+        while let Some(receiver_end) = connection_receiver.recv().await {
             // The result is ignored, since the receiver reports every problem to the sender.
-            let _ = receive(client, far, |_| async { Ok(client.priority) }).await;
+            let _ = receive(client, receiver_end, |_| async { Ok(client.priority) }).await;
         }
     };
     tokio::join!(ship(client, connect, request, report), receiving).0

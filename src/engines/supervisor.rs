@@ -38,11 +38,11 @@ impl WatchdogFeeder {
     pub fn start() -> io::Result<Self> {
         let watchdog_feeder = Self::default();
         let [limit, pid] = ["WATCHDOG_USEC", "WATCHDOG_PID"].map(|name| std::env::var(name).ok());
-        if let Some(pause) = pause(limit.as_deref(), pid.as_deref(), std::process::id()) {
+        if let Some(interval) = pause(limit.as_deref(), pid.as_deref(), std::process::id()) {
             let state = Arc::downgrade(&watchdog_feeder.0);
             thread::Builder::new()
                 .name("pulse".to_owned())
-                .spawn(move || feed(&state, pause))?;
+                .spawn(move || feed(&state, interval))?;
         }
         Ok(watchdog_feeder)
     }
@@ -59,12 +59,12 @@ impl WatchdogFeeder {
     }
 }
 
-fn feed(state: &Weak<AtomicU8>, pause: Duration) {
+fn feed(state: &Weak<AtomicU8>, interval: Duration) {
     while let Some(is_alive) = state.upgrade().map(|state| take_progress(&state)) {
         if is_alive {
             notify("WATCHDOG=1");
         }
-        thread::sleep(pause);
+        thread::sleep(interval);
     }
 }
 
@@ -74,14 +74,14 @@ fn take_progress(state: &AtomicU8) -> bool {
 }
 
 /// The time between two pings; `None` if this process is not the watched one.
-fn pause(limit: Option<&str>, watched: Option<&str>, own_pid: u32) -> Option<Duration> {
+fn pause(limit: Option<&str>, watched_pid: Option<&str>, own_pid: u32) -> Option<Duration> {
     let limit = limit?
         .parse()
         .ok()
         .filter(|micros| *micros > 0)
         .map(Duration::from_micros)?;
-    watched
-        .is_none_or(|watched| watched.parse() == Ok(own_pid))
+    watched_pid
+        .is_none_or(|watched_pid| watched_pid.parse() == Ok(own_pid))
         .then(|| limit / PINGS_PER_LIMIT)
 }
 

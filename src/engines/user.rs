@@ -31,11 +31,11 @@ impl User {
     /// Finds a user by name or number.
     pub fn find(name: &str) -> Result<Self, Problem> {
         let number = |flag| {
-            let said = program::run(
+            let output = program::run(
                 program::command("id").args([flag, "--", name]),
                 &CallContext::default(),
             );
-            said.ok().and_then(|text| text.trim().parse().ok())
+            output.ok().and_then(|text| text.trim().parse().ok())
         };
         let uid = name
             .parse()

@@ -130,23 +130,23 @@ impl Checkpoints {
     /// values, in memory and on the disk, and erased data must not stay. After an error the old
     /// directory remains.
     pub fn save(&mut self, folded: &Folded) -> Result<(), CheckpointsError> {
-        let making = self.path(MAKING);
-        let moved = |source| CheckpointsError::Replace {
-            path: making.clone(),
+        let new_directory = self.path(MAKING);
+        let replace_error = |source| CheckpointsError::Replace {
+            path: new_directory.clone(),
             source,
         };
-        remove_directory(&making).map_err(moved)?;
-        let database =
-            open_database(&making).ok_or_else(|| CheckpointsError::Closed(making.clone()))?;
-        let new = Parts::of::<ReadModels>(&making);
+        remove_directory(&new_directory).map_err(replace_error)?;
+        let database = open_database(&new_directory)
+            .ok_or_else(|| CheckpointsError::Closed(new_directory.clone()))?;
+        let new = Parts::of::<ReadModels>(&new_directory);
         let old = Parts::of::<ReadModels>(&self.path(DIRECTORY));
         new.link(&old, &folded.views.parts());
-        put(&database, &making, &folded.model)?;
-        put(&database, &making, &folded.views)?;
+        put(&database, &new_directory, &folded.model)?;
+        put(&database, &new_directory, &folded.views)?;
         drop(database);
         self.database = None;
         self.discard();
-        let renamed = fs::rename(&making, self.path(DIRECTORY)).map_err(moved);
+        let renamed = fs::rename(&new_directory, self.path(DIRECTORY)).map_err(replace_error);
         self.database = open_database(&self.path(DIRECTORY));
         renamed
     }
@@ -164,21 +164,21 @@ impl Checkpoints {
         self
     }
 
-    /// Reads the projections' states from disk, or returns empty ones. Parts in `held` are already
-    /// in memory, and are shared instead of read.
-    pub fn read(&self, held: &[Part]) -> Folded {
+    /// Reads the projections' states from disk, or returns empty ones. Parts in `loaded` are
+    /// already in memory, and are shared instead of read.
+    pub fn read(&self, loaded: &[Part]) -> Folded {
         Folded {
-            model: self.restore(held),
-            views: self.restore(held),
+            model: self.restore(loaded),
+            views: self.restore(loaded),
         }
     }
 
-    fn restore<P: Projection>(&self, held: &[Part]) -> P {
+    fn restore<P: Projection>(&self, loaded: &[Part]) -> P {
         let Some(database) = &self.database else {
             return P::default();
         };
         let parts = Parts::of::<P>(&self.path(DIRECTORY));
-        match panics::contain(|| get::<P>(database, &parts, held)) {
+        match panics::contain(|| get::<P>(database, &parts, loaded)) {
             Ok(Ok(Some(state))) => {
                 tracing::debug!(projection = P::NAME, applied = %state.applied(), "read a checkpoint");
                 state
@@ -298,7 +298,7 @@ fn put<P: Projection>(database: &sled::Db, path: &Path, state: &P) -> Result<(),
 fn get<P: Projection>(
     database: &sled::Db,
     parts: &Parts,
-    held: &[Part],
+    loaded: &[Part],
 ) -> Result<Option<P>, CheckpointsError> {
     let tree = database.open_tree(tree_of(P::NAME, P::VERSION))?;
     let mut bytes = Vec::new();
@@ -308,9 +308,10 @@ fn get<P: Projection>(
     if bytes.is_empty() {
         return Ok(None);
     }
-    let held: BTreeMap<PartName, &Part> = held.iter().map(|part| (part.name(), part)).collect();
+    let loaded: BTreeMap<PartName, &Part> = loaded.iter().map(|part| (part.name(), part)).collect();
     let mut find = |name| {
-        held.get(&name)
+        loaded
+            .get(&name)
             .copied()
             .cloned()
             .or_else(|| parts.get(name))

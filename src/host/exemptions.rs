@@ -24,7 +24,7 @@ const MAX_FOUND: usize = 32;
 pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptReason>;
 
 /// The configured networks, and this machine's current gateways and resolvers.
-pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
+pub(crate) fn exempt_networks(configured: &BTreeSet<IpNet>) -> ExemptNetworks {
     let files = [
         "/proc/net/route",
         "/proc/net/ipv6_route",
@@ -32,7 +32,7 @@ pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
     ]
     .map(read);
     let [routes4, routes6, resolver] = &files;
-    let found = gateways4(routes4)
+    let discovered = gateways4(routes4)
         .chain(gateways6(routes6))
         .chain(resolvers(resolver))
         .take(MAX_FOUND)
@@ -42,10 +42,10 @@ pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
                 ExemptReason::System,
             )
         });
-    let named = named
+    let configured = configured
         .iter()
         .map(|network| (*network, ExemptReason::Configuration));
-    found.chain(named).collect()
+    discovered.chain(configured).collect()
 }
 
 /// Reads a file lossily: invalid UTF-8 in the name of an interface or in a comment must not hide
@@ -67,15 +67,15 @@ pub(crate) fn exemption_of(
     exempt: &ExemptNetworks,
     address: IpAddr,
 ) -> Option<(IpNet, &ExemptReason)> {
-    let holding = exempt
+    let containing = exempt
         .iter()
         .filter(|(network, _)| network.contains(&address));
-    let order = |(network, by): &(&IpNet, &ExemptReason)| {
-        (**by != ExemptReason::SignIn, network.prefix_len())
+    let order = |(network, reason): &(&IpNet, &ExemptReason)| {
+        (**reason != ExemptReason::SignIn, network.prefix_len())
     };
-    holding
+    containing
         .max_by_key(order)
-        .map(|(network, by)| (*network, by))
+        .map(|(network, reason)| (*network, reason))
 }
 
 /// The default gateways in `/proc/net/route`, which has hexadecimal numbers in native byte order.
@@ -206,21 +206,23 @@ mod tests {
             network("10.9.8.7/32"),
             ExemptReason::Name("trunk.example.net".to_owned()),
         );
-        let why =
-            |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
+        let reason_for = |address: [u8; 4]| {
+            exemption_of(&exempt, address.into()).map(|(_, reason)| reason.clone())
+        };
         assert_eq!(
-            why([10, 9, 8, 7]),
+            reason_for([10, 9, 8, 7]),
             Some(ExemptReason::Name("trunk.example.net".to_owned()))
         );
-        assert_eq!(why([10, 9, 8, 8]), Some(ExemptReason::Configuration));
-        assert_eq!(why([203, 0, 113, 1]), None);
+        assert_eq!(reason_for([10, 9, 8, 8]), Some(ExemptReason::Configuration));
+        assert_eq!(reason_for([203, 0, 113, 1]), None);
         for signed_in in [[10, 9, 8, 9], [203, 0, 113, 1]] {
             exempt.insert(IpNet::from(IpAddr::from(signed_in)), ExemptReason::SignIn);
         }
-        let why =
-            |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
-        assert_eq!(why([10, 9, 8, 9]), Some(ExemptReason::Configuration));
-        assert_eq!(why([203, 0, 113, 1]), Some(ExemptReason::SignIn));
+        let reason_for = |address: [u8; 4]| {
+            exemption_of(&exempt, address.into()).map(|(_, reason)| reason.clone())
+        };
+        assert_eq!(reason_for([10, 9, 8, 9]), Some(ExemptReason::Configuration));
+        assert_eq!(reason_for([203, 0, 113, 1]), Some(ExemptReason::SignIn));
         assert!(networks(&exempt).contains(&network("10.0.0.0/8")));
     }
 }

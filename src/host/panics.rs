@@ -34,10 +34,10 @@ pub fn abort_on_panic() {
 
 /// Runs `work`, and returns the location and message of its panic instead of printing them.
 pub(crate) fn contain<T>(work: impl FnOnce() -> T) -> Result<T, String> {
-    let before = IS_CONTAINED.replace(true);
-    let done = panic::catch_unwind(AssertUnwindSafe(work));
-    IS_CONTAINED.set(before);
-    done.map_err(|_| MESSAGE.take())
+    let was_contained = IS_CONTAINED.replace(true);
+    let result = panic::catch_unwind(AssertUnwindSafe(work));
+    IS_CONTAINED.set(was_contained);
+    result.map_err(|_| MESSAGE.take())
 }
 
 fn message(panic: &PanicHookInfo<'_>) -> String {

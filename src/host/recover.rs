@@ -104,9 +104,9 @@ impl From<DiskError> for RecoverError {
 }
 
 /// Appends a suffix to a path.
-fn beside(path: &Path, behind: &str) -> PathBuf {
+fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(behind);
+    name.push(suffix);
     PathBuf::from(name)
 }
 

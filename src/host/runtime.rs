@@ -102,7 +102,7 @@ pub fn run(
     announce: impl FnOnce(&str, &api::HttpServer) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
-    let company = compute::background_tasks::start_engine_service(&config.engines);
+    let engine_companion = compute::background_tasks::start_engine_service(&config.engines);
     confinement::prepare()?;
     sensing::sensor::check(config)?;
     let workers = Workers::launch(config).context("start the launcher of workers")?;
@@ -117,9 +117,9 @@ pub fn run(
     let watchdog_feeder =
         WatchdogFeeder::start().context("start the thread that feeds the watchdog")?;
     supervisor::status("reading the log");
-    let company = company.map(|company| tokio.spawn(company));
+    let engine_companion = engine_companion.map(|engine_companion| tokio.spawn(engine_companion));
     let mut host = Host::start(config, &tokio, &workers, priority_spawner, files)?;
-    company.inspect(tokio::task::JoinHandle::abort);
+    engine_companion.inspect(tokio::task::JoinHandle::abort);
     let scheme = match config.console.security {
         ConsoleSecurity::PlainOnLoopback => "http",
         ConsoleSecurity::HostCertificate | ConsoleSecurity::Files { .. } => "https",
@@ -128,16 +128,17 @@ pub fn run(
     announce(&console, &host.http_server)?;
     supervisor::ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
-    let ended = tokio.block_on(
-        host.wait_for_end(hangups, &workers, &watchdog_feeder, |host| {
-            reopen_log();
-            reloader.reload(host);
-        }),
-    );
+    let run_result =
+        tokio.block_on(
+            host.wait_for_end(hangups, &workers, &watchdog_feeder, |host| {
+                reopen_log();
+                reloader.reload(host);
+            }),
+        );
     watchdog_feeder.disarm();
-    let stopped = host.stop(tokio);
+    let stop_result = host.stop(tokio);
     workers.end();
-    stopped.and(ended)
+    stop_result.and(run_result)
 }
 
 /// Builds the Tokio runtime. Tokio starts its worker threads first, so all later threads run
@@ -167,7 +168,7 @@ pub fn work(arguments: &[String]) -> anyhow::Result<()> {
     match run_worker(arguments) {
         // The host has closed the channel because it no longer needs this worker.
         Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),
-        ended => ended,
+        result => result,
     }
 }
 
@@ -193,8 +194,8 @@ fn run_worker(arguments: &[String]) -> anyhow::Result<()> {
 }
 
 impl Host {
-    /// Waits for a signal, or for the end of an essential thread. The pulse beats while both this
-    /// loop and the node's loop keep running.
+    /// Waits for a signal, or for the end of an essential thread. The watchdog is fed while both
+    /// this loop and the node's loop keep running.
     async fn wait_for_end(
         &mut self,
         mut hangups: Hangups,
@@ -250,8 +251,10 @@ impl Host {
     /// Hands leadership to a host that answers, so that a planned stop costs the others no
     /// election.
     async fn hand_over(&self) {
-        let Some(to) = self.successor() else { return };
-        let _ = self.handle.inbox.offer(Input::Transfer { to }); // Otherwise the others elect a leader, which takes longer.
+        let Some(successor) = self.successor() else {
+            return;
+        };
+        let _ = self.handle.inbox.offer(Input::Transfer { to: successor }); // Otherwise the others elect a leader, which takes longer.
         let mut poll = tokio::time::interval(HAND_OVER_POLL_INTERVAL);
         for _ in 0..HAND_OVER_POLLS {
             poll.tick().await;
@@ -269,7 +272,7 @@ impl Host {
         self.sensors.stop();
         self.stop.send_replace(true);
         DataDirectory::open(&self.handle.data).remove(LOCAL_TOKEN);
-        let ended = tokio.block_on(async {
+        let driver_result = tokio.block_on(async {
             let _ = tokio::time::timeout(DRAIN, self.http_server.finished()).await; // Open connections are closed then.
             self.handle.inbox.stop();
             self.transport.shutdown().await;
@@ -278,7 +281,7 @@ impl Host {
         self.firewall_handle.stop();
         let _ = self.firewall.join(); // It logs its errors itself.
         tokio.shutdown_timeout(DRAIN);
-        match ended {
+        match driver_result {
             Ok(Ok(result)) => result.map_err(|reason| twin::halted(reason, &self.handle.data)),
             Ok(Err(_)) | Err(_) => bail!("the driver's thread panicked"),
         }

@@ -91,10 +91,11 @@ impl SharedFiles {
             return Err(SharedFileError::TooLarge(bytes.len()));
         }
         let file = SharedFile::of(bytes);
-        let _one = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _write_guard = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         if self.get(file.digest).is_ok() {
-            let kept = File::options().append(true).open(self.path(file.digest));
-            let touched = kept.and_then(|kept| kept.set_modified(std::time::SystemTime::now()));
+            let existing = File::options().append(true).open(self.path(file.digest));
+            let touched =
+                existing.and_then(|existing| existing.set_modified(std::time::SystemTime::now()));
             return touched
                 .map(|()| file)
                 .map_err(self.failed("renew", file.digest));
@@ -123,7 +124,7 @@ impl SharedFiles {
 
     /// Whether a file exists. It may be damaged.
     pub fn has(&self, file: &SharedFile) -> bool {
-        fs::metadata(self.path(file.digest)).is_ok_and(|found| found.len() == file.size)
+        fs::metadata(self.path(file.digest)).is_ok_and(|metadata| metadata.len() == file.size)
     }
 
     /// Reads a part of a file for another host, which checks the whole file.
@@ -131,13 +132,18 @@ impl SharedFiles {
         &self,
         digest: FileDigest,
         offset: u64,
-        most: usize,
+        max_bytes: usize,
     ) -> Result<Vec<u8>, SharedFileError> {
         let path = self.path(digest);
         let read = || {
             let file = File::open(&path)?;
-            let left = file.metadata()?.len().saturating_sub(offset);
-            let mut bytes = vec![0; usize::try_from(left).unwrap_or(usize::MAX).min(most)];
+            let remaining = file.metadata()?.len().saturating_sub(offset);
+            let mut bytes = vec![
+                0;
+                usize::try_from(remaining)
+                    .unwrap_or(usize::MAX)
+                    .min(max_bytes)
+            ];
             file.read_exact_at(&mut bytes, offset)?;
             Ok(bytes)
         };
@@ -150,34 +156,35 @@ impl SharedFiles {
     }
 
     /// Removes all files except these and recent ones. Returns the number of removed files.
-    pub fn keep_only(&self, named: &BTreeSet<FileDigest>) -> usize {
-        let names: BTreeSet<String> = named.iter().map(FileDigest::to_string).collect();
-        let _one = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_over = |entry: &DirEntry| {
+    pub fn keep_only(&self, referenced: &BTreeSet<FileDigest>) -> usize {
+        let names: BTreeSet<String> = referenced.iter().map(FileDigest::to_string).collect();
+        let _write_guard = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_expired = |entry: &DirEntry| {
             let age = entry
                 .metadata()
-                .and_then(|found| found.modified())
+                .and_then(|metadata| metadata.modified())
                 .map(|at| at.elapsed());
-            let is_named = entry
+            let is_referenced = entry
                 .file_name()
                 .to_str()
                 .is_some_and(|name| names.contains(name));
             // A file with a modification time in the future is kept, since the clock was set back.
-            !is_named && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_FOR))
+            !is_referenced && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_FOR))
         };
-        let over = self.entries().filter(is_over);
-        over.filter(|entry| fs::remove_file(entry.path()).is_ok())
+        let expired = self.entries().filter(is_expired);
+        expired
+            .filter(|entry| fs::remove_file(entry.path()).is_ok())
             .count()
     }
 
-    fn check_space(&self, more: u64) -> Result<(), SharedFileError> {
+    fn check_space(&self, added_bytes: u64) -> Result<(), SharedFileError> {
         let sizes = self
             .entries()
             .filter_map(|entry| Some(entry.metadata().ok()?.len()));
-        let (files, bytes) = sizes.fold((0, 0_u64), |(files, all), size| {
-            (files + 1, all.saturating_add(size))
+        let (files, bytes) = sizes.fold((0, 0_u64), |(files, total), size| {
+            (files + 1, total.saturating_add(size))
         });
-        if files >= MAX_FILES || bytes.saturating_add(more) > MAX_BYTES {
+        if files >= MAX_FILES || bytes.saturating_add(added_bytes) > MAX_BYTES {
             return Err(SharedFileError::Full { files, bytes });
         }
         let space = self.folder.parent().map(|data| StdDisk.space(data));

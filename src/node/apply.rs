@@ -124,9 +124,9 @@ impl Node {
 
     /// Decodes an entry. A leader still has the envelopes of the entries that it wrote itself.
     fn envelope_of(&mut self, entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
-        let leads_since = self.speculation.as_ref().map(Speculation::term);
+        let leader_term = self.speculation.as_ref().map(Speculation::term);
         match self.in_flight.remove(&entry.index) {
-            Some(written) if leads_since == Some(entry.term) => {
+            Some(written) if leader_term == Some(entry.term) => {
                 debug_assert_eq!(Some(&written), foldable(entry).ok().flatten().as_ref());
                 Ok(Some(written))
             }

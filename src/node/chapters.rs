@@ -181,8 +181,8 @@ impl ChapterTracker {
     }
 
     fn get(&self, chapter: ChapterNumber) -> Option<&Seal> {
-        let place = usize::try_from(chapter.get()).ok()?.checked_sub(1)?;
-        self.seals.get(place)
+        let index = usize::try_from(chapter.get()).ok()?.checked_sub(1)?;
+        self.seals.get(index)
     }
 
     fn counts_of(&self, chapter: ChapterNumber) -> Option<&Vec<AttackCount>> {
@@ -210,16 +210,16 @@ impl ChapterTracker {
             Event::Chapter(ChapterEvent::Cut(_)) => self.open_bytes = 0,
             Event::Chapter(ChapterEvent::Erased(_)) => self.retention_cut = index,
             // This host's last submission has entered the log, so the next may follow at once.
-            Event::Chapter(ChapterEvent::Witnessed(said)) if said.host == this_host => {
+            Event::Chapter(ChapterEvent::Witnessed(event)) if event.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
-            Event::Chapter(ChapterEvent::StateSaved(said)) if said.host == this_host => {
+            Event::Chapter(ChapterEvent::StateSaved(event)) if event.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
-            Event::Host(HostEvent::KeyAnnounced(said)) if said.host == this_host => {
+            Event::Host(HostEvent::KeyAnnounced(event)) if event.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
-            Event::Host(HostEvent::Switched(said)) if said.host == this_host => {
+            Event::Host(HostEvent::Switched(event)) if event.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
             Event::Chapter(_)
@@ -247,7 +247,7 @@ impl ChapterTracker {
             .map_or(LogIndex::default(), |seal| seal.last.index);
         let mut kept_entries = applied.get().saturating_sub(newest.get());
         let mut kept_bytes = self.open_bytes;
-        let later = |base: LogPosition, seal: &Seal| {
+        let later_of = |base: LogPosition, seal: &Seal| {
             if base.index < seal.last.index {
                 seal.last
             } else {
@@ -256,12 +256,12 @@ impl ChapterTracker {
         };
         let mut base = self
             .urgent(compared)
-            .map_or(self.base, |seal| later(self.base, seal));
+            .map_or(self.base, |seal| later_of(self.base, seal));
         for seal in compared.iter().rev() {
             let is_enough = self.settings.keep_entries <= kept_entries
                 || self.settings.keep_bytes <= kept_bytes;
             if is_enough || seal.last.index <= erased {
-                base = later(base, seal);
+                base = later_of(base, seal);
                 break;
             }
             kept_entries += seal.last.index.get() - seal.first.index.get() + 1;
@@ -275,8 +275,8 @@ impl ChapterTracker {
     /// file may reach past that cut, but the second chapter after it is certainly in another file.
     fn urgent<'a>(&self, compared: &'a [Seal]) -> Option<&'a Seal> {
         let cut = Some(self.retention_cut).filter(|cut| *cut != LogIndex::default())?;
-        let behind = compared.partition_point(|seal| seal.last.index < cut);
-        compared.iter().skip(behind).take(2).next_back()
+        let first_after_cut = compared.partition_point(|seal| seal.last.index < cut);
+        compared.iter().skip(first_after_cut).take(2).next_back()
     }
 }
 
@@ -444,7 +444,7 @@ impl Node {
     fn sealed_as(&self, chapter: ChapterNumber) -> Option<Hash> {
         let chapters = self.model.chapters();
         match chapters.get(chapter) {
-            Some(held) => held.seal,
+            Some(entry) => entry.seal,
             None if Some(chapter) <= chapters.last_sealed() => {
                 self.tracker.get(chapter).map(Seal::hash)
             }
@@ -509,9 +509,13 @@ impl Node {
         }
         let committed = self.model.chapters();
         let chapters = speculation.chapters();
-        let is_cut = committed.last_cut() != chapters.last_cut();
+        let is_cut_pending = committed.last_cut() != chapters.last_cut();
         let stats = LogStats {
-            bytes: if is_cut { 0 } else { tracker.open_bytes },
+            bytes: if is_cut_pending {
+                0
+            } else {
+                tracker.open_bytes
+            },
         };
         let mut bodies = Vec::new();
         bodies.extend(chapters::due(
@@ -549,30 +553,30 @@ impl Node {
             retention_every,
             ..
         } = self.tracker.settings;
-        let every = u64::try_from(retention_every.as_nanos())
+        let interval_nanos = u64::try_from(retention_every.as_nanos())
             .unwrap_or(u64::MAX)
             .max(1);
-        let looked_at = Timestamp::from_nanos(now.nanos() - now.nanos() % every);
+        let last_check = Timestamp::from_nanos(now.nanos() - now.nanos() % interval_nanos);
         let chapters = speculation.chapters();
         let erased = chapters.erased_upto().map(|(chapter, _)| chapter);
         let retention = retention.max(chapters::KEPT_AT_LEAST);
-        let is_due = |at: Timestamp| at.after(retention) <= looked_at;
+        let is_due = |at: Timestamp| at.after(retention) <= last_check;
         let due = chapters
             .iter()
             .skip_while(|(chapter, _)| Some(*chapter) <= erased);
         // The state depends on expiring events, so hosts must agree on a saved state after them.
         let is_saved = |chapter| Some(chapter) <= speculation.agreed_state();
-        let due = due.take_while(|(chapter, held)| {
-            held.seal.is_some() && is_due(held.cut_at) && is_saved(*chapter)
+        let due = due.take_while(|(chapter, entry)| {
+            entry.seal.is_some() && is_due(entry.cut_at) && is_saved(*chapter)
         });
-        let mut last = None;
-        for (chapter, held) in due {
-            if !held.is_rolled_up {
+        let mut last_due = None;
+        for (chapter, entry) in due {
+            if !entry.is_rolled_up {
                 return Some(Retention::RollUp(chapter));
             }
-            last = Some(chapter);
+            last_due = Some(chapter);
         }
-        last.map(Retention::Cut)
+        last_due.map(Retention::Cut)
     }
 
     /// The chapter whose attacks this leader must count next; `None` if there is none, or the count
@@ -582,11 +586,11 @@ impl Node {
         let Some(Retention::RollUp(chapter)) = self.retention(speculation, now.wall) else {
             return None;
         };
-        let is_known = tracker
+        let is_counting = tracker
             .counting
             .as_ref()
             .is_some_and(|(counted, _)| *counted == chapter);
-        if tracker.key.is_none() || is_known || now.monotonic < tracker.count_after {
+        if tracker.key.is_none() || is_counting || now.monotonic < tracker.count_after {
             return None;
         }
         // If this leader has not sealed the chapter yet, it waits until it has.
@@ -641,10 +645,10 @@ impl Node {
         } else if self.model.host_key(host) == Some(key.public()) {
             let compared = self.tracker.compared();
             let chapters = self.model.chapters();
-            let is_open = |seal: &&Seal| {
+            let lacks_own_signature = |seal: &&Seal| {
                 chapters
                     .get(seal.chapter)
-                    .is_some_and(|held| !held.witnesses.contains(&host))
+                    .is_some_and(|entry| !entry.witnesses.contains(&host))
             };
             let witness = |seal: &Seal| {
                 let chapter = seal.chapter;
@@ -660,7 +664,7 @@ impl Node {
                     .iter()
                     .rev()
                     .take(MAX_LOOK_BACK)
-                    .rfind(is_open)
+                    .rfind(lacks_own_signature)
                     .map(witness)
             };
             let Some(body) = self
@@ -715,17 +719,17 @@ impl Node {
     /// Whether a command has a wrong signature of a seal. It must not enter the log, where it would
     /// count against the host for ever.
     pub(super) fn is_false_witness(model: &Model, body: &CommandBody) -> bool {
-        let CommandBody::WitnessSeal(said) = body else {
+        let CommandBody::WitnessSeal(witnessed) = body else {
             return false;
         };
         let seal = model
             .chapters()
-            .get(said.chapter)
-            .and_then(|held| held.seal);
-        let (Some(key), Some(seal)) = (model.host_key(said.host), seal) else {
+            .get(witnessed.chapter)
+            .and_then(|entry| entry.seal);
+        let (Some(key), Some(seal)) = (model.host_key(witnessed.host), seal) else {
             return false;
         };
-        !witness::is_signed(&key, &seal, &said.signature)
+        !witness::is_signed(&key, &seal, &witnessed.signature)
     }
 }
 

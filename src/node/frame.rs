@@ -43,31 +43,34 @@ impl Node {
     }
 
     /// Serves these projections from now on, if they have nearly caught up.
-    pub(super) fn take_over(&mut self, mut green: Box<Folded>, outputs: &mut Vec<Output>) {
+    pub(super) fn take_over(&mut self, mut rebuilt: Box<Folded>, outputs: &mut Vec<Output>) {
         let applied = self.applied;
-        let behind = applied.get().checked_sub(green.applied().get());
-        if behind.is_none_or(|entries| entries > WITHIN) {
-            return outputs.push(Output::Handover(Handover::TooFarBehind { applied, green }));
+        let lag = applied.get().checked_sub(rebuilt.applied().get());
+        if lag.is_none_or(|entries| entries > WITHIN) {
+            return outputs.push(Output::Handover(Handover::TooFarBehind {
+                applied,
+                green: rebuilt,
+            }));
         }
-        if let Err(reason) = self.fold_rest(&mut green) {
+        if let Err(reason) = self.fold_rest(&mut rebuilt) {
             return self.halt(reason, outputs);
         }
-        std::mem::swap(&mut self.model, &mut green.model);
+        std::mem::swap(&mut self.model, &mut rebuilt.model);
         std::mem::swap(
             &mut *self.views.write().unwrap_or_else(PoisonError::into_inner),
-            &mut green.views,
+            &mut rebuilt.views,
         );
         self.restored = (applied, applied);
         // A leader must decide against the model that it serves from now on.
         self.is_speculation_stale |= self.speculation.is_some();
         outputs.push(Output::Handover(Handover::Taken {
             index: applied,
-            old: green,
+            old: rebuilt,
         }));
     }
 
-    fn fold_rest(&mut self, green: &mut Folded) -> Result<(), HaltReason> {
-        let mut from = green.applied().next();
+    fn fold_rest(&mut self, rebuilt: &mut Folded) -> Result<(), HaltReason> {
+        let mut from = rebuilt.applied().next();
         while from <= self.applied {
             let entries = self
                 .core
@@ -76,7 +79,7 @@ impl Node {
             for entry in entries {
                 let index = entry.index;
                 if let Some(envelope) = foldable(&entry)? {
-                    green.fold(index, &envelope);
+                    rebuilt.fold(index, &envelope);
                 }
                 from = index.next();
             }

@@ -43,16 +43,16 @@ impl Node {
 pub(super) fn drop_covered(outputs: &mut Vec<Output>) {
     let mut last_to = BTreeMap::new();
     let mut covered = Vec::new();
-    for (place, output) in outputs.iter().enumerate() {
+    for (index, output) in outputs.iter().enumerate() {
         if let Output::Send { to, message } = output
-            && let Some((earlier_place, earlier)) = last_to.insert(*to, (place, message))
+            && let Some((earlier_index, earlier)) = last_to.insert(*to, (index, message))
             && message.covers(earlier)
         {
-            covered.push(earlier_place);
+            covered.push(earlier_index);
         }
     }
     covered.sort_unstable();
-    for place in covered.into_iter().rev() {
-        outputs.remove(place);
+    for index in covered.into_iter().rev() {
+        outputs.remove(index);
     }
 }

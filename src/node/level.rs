@@ -54,12 +54,12 @@ impl Node {
     /// The answer to a command whose events need a higher level than the cluster has; `None` if
     /// they can be written.
     pub(super) fn too_new(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
-        let needed = events
+        let needed_level = events
             .iter()
             .filter(|event| event.kind() != Kind::LevelRaised)
             .map(Event::level)
             .max()?;
-        self.lacks_level(model, needed)
+        self.lacks_level(model, needed_level)
     }
 
     /// The answer to a change that needs this level; `None` if the cluster has it.

@@ -397,7 +397,7 @@ impl Node {
                 self.outbox
                     .observe(observation, &mut self.randomness, outputs);
             }
-            Input::Spooled(told) => self.outbox.spooled(told, now, &mut self.randomness),
+            Input::Spooled(spooled) => self.outbox.spooled(spooled, now, &mut self.randomness),
             Input::Persisted { number } => {
                 self.replicate(CoreInput::Persisted { number }, now, outputs)
             }
@@ -412,7 +412,7 @@ impl Node {
             }
             Input::StateHash { ticket } => self.state_hash(ticket, outputs),
             Input::Progress { ticket } => self.progress(ticket, outputs),
-            Input::Folded(green) => self.take_over(green, outputs),
+            Input::Folded(rebuilt) => self.take_over(rebuilt, outputs),
             Input::Read { ticket } => self.ask_to_read(ticket, now, outputs),
             Input::Sealed { seal } => self.sealed(*seal),
             Input::Counted { chapter, counts } => self.counted(chapter, counts, now),
@@ -509,13 +509,13 @@ impl Node {
     fn replicate(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
-        let is_plain = |effect: &Effect| {
+        let only_replicates = |effect: &Effect| {
             matches!(
                 effect,
                 Effect::Send { .. } | Effect::Persist(_) | Effect::Committed { .. }
             )
         };
-        if effects.iter().all(is_plain) {
+        if effects.iter().all(only_replicates) {
             effects.retain(|effect| {
                 let Effect::Committed { upto } = effect else {
                     return true;
@@ -563,8 +563,8 @@ impl Node {
     }
 
     fn state_hash(&mut self, ticket: Ticket, outputs: &mut Vec<Output>) {
-        let known = self.hashed.filter(|(index, _)| *index == self.applied);
-        let (index, hash) = known.unwrap_or_else(|| {
+        let cached = self.hashed.filter(|(index, _)| *index == self.applied);
+        let (index, hash) = cached.unwrap_or_else(|| {
             let views = self
                 .views
                 .read()

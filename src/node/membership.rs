@@ -81,15 +81,16 @@ impl Node {
     /// host only briefly, while a removed leader hands over.
     pub fn members(&self) -> Members {
         let status = self.core.status();
-        let taking_part = status.voters.into_iter().chain(status.learners);
+        let raft_members = status.voters.into_iter().chain(status.learners);
         let leaving =
-            taking_part.filter(|host| self.model.host_state(*host) == Some(HostState::Removed));
-        let told = |host: &HostId| self.membership.told.get(host).copied().unwrap_or_default();
+            raft_members.filter(|host| self.model.host_state(*host) == Some(HostState::Removed));
+        let last_contact =
+            |host: &HostId| self.membership.told.get(host).copied().unwrap_or_default();
         let configured = self.identity.hosts.iter().map(|known| known.host);
         let unknown = configured.filter(|host| self.model.host_state(*host).is_none());
         unknown
             .map(|host| (host, Contact::default()))
-            .chain(leaving.map(|host| (host, told(&host))))
+            .chain(leaving.map(|host| (host, last_contact(&host))))
             .chain(self.model.members().map(
                 |Member {
                      host,
@@ -155,24 +156,24 @@ impl Node {
         let CommandBody::RetireAuthority { key_hash } = body else {
             return None;
         };
-        let shown = self.authorities_in_use();
-        let is_free = |host: &HostId| {
-            shown
+        let authority_of_host = self.authorities_in_use();
+        let uses_other_authority = |host: &HostId| {
+            authority_of_host
                 .get(host)
                 .copied()
                 .flatten()
-                .is_some_and(|shown| shown != *key_hash)
+                .is_some_and(|authority_of_host| authority_of_host != *key_hash)
         };
         let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
-        let named = |host: HostId| match views.hosts.get(host) {
+        let host_label = |host: HostId| match views.hosts.get(host) {
             Some(row) => format!("{host} ({})", row.name.visible()),
             None => host.to_string(),
         };
         let users: Vec<String> = self
             .model
             .members()
-            .filter(|member| !is_free(&member.host))
-            .map(|member| named(member.host))
+            .filter(|member| !uses_other_authority(&member.host))
+            .map(|member| host_label(member.host))
             .collect();
         let detail = format!(
             "these hosts still have a certificate of it, or have not said which one they have: {}; wait until they have renewed it, \
@@ -266,8 +267,8 @@ impl Node {
     }
 
     fn desired(&self, members: &log_format::wal::ConfState) -> Desired {
-        let taking_part = members.voters.iter().chain(&members.learners).copied();
-        let unknown = taking_part.filter(|host| self.model.host_state(*host).is_none());
+        let raft_members = members.voters.iter().chain(&members.learners).copied();
+        let unknown = raft_members.filter(|host| self.model.host_state(*host).is_none());
         let eligibility = |role| match role {
             HostRole::VoterCapable | HostRole::Witness => Eligibility::VoterCapable,
             HostRole::SensorOnly => Eligibility::SensorOnly,

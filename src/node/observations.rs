@@ -201,12 +201,12 @@ impl Observations {
     /// Handles an answer of the spool.
     pub(super) fn spooled(
         &mut self,
-        told: Spooled,
+        answer: Spooled,
         now: Now,
         randomness: &mut Randomness,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
-        match told {
+        match answer {
             Spooled::Durable { upto, count } => {
                 self.durable = self.durable.max(upto);
                 self.unconfirmed = self.unconfirmed.saturating_sub(count);
@@ -222,8 +222,8 @@ impl Observations {
                     self.fill_gap_before(next, now.wall, randomness.command_id(), fresh_ticket);
                 }
                 // Observations that were numbered since the read come after its items.
-                let is_all = is_end && self.unconfirmed == 0;
-                self.behind = if is_all {
+                let is_fully_read = is_end && self.unconfirmed == 0;
+                self.behind = if is_fully_read {
                     Behind::Nothing
                 } else {
                     Behind::Unread
@@ -400,7 +400,7 @@ impl Observations {
         if let Some((_, waiting)) = self
             .window
             .iter_mut()
-            .find(|(other_ticket, _)| *other_ticket == ticket)
+            .find(|(queued_ticket, _)| *queued_ticket == ticket)
             && waiting.committed.is_none()
         {
             waiting.sent = Sent::No;
@@ -420,7 +420,7 @@ impl Observations {
         if let Some((_, waiting)) = self
             .window
             .iter_mut()
-            .find(|(other_ticket, _)| *other_ticket == ticket)
+            .find(|(queued_ticket, _)| *queued_ticket == ticket)
         {
             waiting.committed = Some(index);
         }
@@ -433,7 +433,7 @@ impl Observations {
         if let Some((_, waiting)) = self
             .window
             .iter_mut()
-            .find(|(other_ticket, _)| *other_ticket == ticket)
+            .find(|(queued_ticket, _)| *queued_ticket == ticket)
         {
             self.dropped += 1;
             waiting.command.body =
@@ -448,30 +448,31 @@ impl Observations {
     /// blocks the log has now decided on, except those that a pending observation has blocked as
     /// well.
     pub(super) fn settle(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
-        let mut judged = Vec::new();
-        let waited = self.window.len();
+        let mut decided_sources = Vec::new();
+        let length_before = self.window.len();
         self.window.retain(|(_, waiting)| {
             let is_settled = waiting.is_settled(applied);
             if is_settled {
-                judged.extend(provisionally_blocked_source(&waiting.command.body));
+                decided_sources.extend(provisionally_blocked_source(&waiting.command.body));
             }
             !is_settled
         });
-        if !judged.is_empty() {
-            let dropped = |(_, waiting): &(Ticket, Waiting)| {
+        if !decided_sources.is_empty() {
+            let blocked_source = |(_, waiting): &(Ticket, Waiting)| {
                 provisionally_blocked_source(&waiting.command.body)
             };
-            let open: BTreeSet<IpAddr> = self.window.iter().filter_map(dropped).collect();
-            judged.retain(|source| !open.contains(source));
+            let still_pending: BTreeSet<IpAddr> =
+                self.window.iter().filter_map(blocked_source).collect();
+            decided_sources.retain(|source| !still_pending.contains(source));
         }
         let upto = match self.window.front() {
             Some((_, waiting)) => OriginSequence::new(waiting.command.origin.sequence.get() - 1),
             None => self.last,
         };
-        if self.window.len() < waited {
+        if self.window.len() < length_before {
             self.report_taken(upto, outputs);
         }
-        judged
+        decided_sources
     }
 
     fn report_taken(&mut self, upto: OriginSequence, outputs: &mut Vec<Output>) {

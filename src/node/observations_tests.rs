@@ -93,10 +93,10 @@ impl World {
             }));
     }
 
-    fn tell(&mut self, told: Spooled) {
+    fn tell(&mut self, report: Spooled) {
         let tickets = &mut self.tickets;
         self.observations
-            .spooled(told, now(), &mut self.randomness, &mut || {
+            .spooled(report, now(), &mut self.randomness, &mut || {
                 *tickets += 1;
                 Ticket::new(*tickets)
             });
@@ -114,16 +114,16 @@ impl World {
         let Some(Output::ReadSpool { from, most }) = outputs.pop() else {
             return false;
         };
-        let behind: Vec<SpoolItem> = self
+        let remaining: Vec<SpoolItem> = self
             .spool
             .iter()
             .filter(|record| from <= record.sequence && !skip.contains(&low(record.sequence)))
             .cloned()
             .map(SpoolItem::Record)
             .collect();
-        let is_end = behind.len() <= most;
+        let is_end = remaining.len() <= most;
         self.tell(Spooled::Read {
-            items: behind.into_iter().take(most).collect(),
+            items: remaining.into_iter().take(most).collect(),
             is_end,
         });
         true
@@ -311,7 +311,7 @@ fn the_spool_may_forget_what_is_folded_and_nothing_else() {
     world.observe(3);
     world.durable(3);
     let tickets: Vec<Ticket> = world.sent().into_iter().map(|(ticket, _)| ticket).collect();
-    let taken = |world: &mut World, applied: u64| {
+    let taken_upto = |world: &mut World, applied: u64| {
         let mut outputs = Vec::new();
         world
             .observations
@@ -323,10 +323,10 @@ fn the_spool_may_forget_what_is_folded_and_nothing_else() {
     };
     world.observations.committed(tickets[0], LogIndex::new(7));
     world.observations.committed(tickets[1], LogIndex::new(8));
-    assert_eq!(taken(&mut world, 6), None);
-    assert_eq!(taken(&mut world, 7), Some(1));
+    assert_eq!(taken_upto(&mut world, 6), None);
+    assert_eq!(taken_upto(&mut world, 7), Some(1));
     assert_eq!(
-        taken(&mut world, 9),
+        taken_upto(&mut world, 9),
         Some(2),
         "the third is not in the log yet"
     );

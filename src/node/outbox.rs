@@ -204,9 +204,9 @@ impl Outbox {
     }
 
     /// Handles an answer of the spool.
-    pub(super) fn spooled(&mut self, told: Spooled, now: Now, randomness: &mut Randomness) {
+    pub(super) fn spooled(&mut self, answer: Spooled, now: Now, randomness: &mut Randomness) {
         let next = &mut self.next_ticket;
-        self.observations.spooled(told, now, randomness, &mut || {
+        self.observations.spooled(answer, now, randomness, &mut || {
             *next += 1;
             Ticket::new(*next)
         });
@@ -225,11 +225,11 @@ impl Outbox {
             at: now.monotonic,
         };
         let mut unsent = Vec::new();
-        for (ticket, person) in &mut self.people {
-            let waiting = &mut person.waiting;
+        for (ticket, pending) in &mut self.people {
+            let waiting = &mut pending.waiting;
             if waiting.sent == Sent::No && waiting.committed.is_none() {
                 waiting.sent = sent;
-                person.was_sent = true;
+                pending.was_sent = true;
                 unsent.push((*ticket, waiting.command.clone()));
             }
         }
@@ -240,21 +240,21 @@ impl Outbox {
     /// Marks commands for resending if they went to another leader or were sent too long ago. For
     /// an observation, all later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
-        for person in self
+        for pending in self
             .people
             .values_mut()
-            .filter(|person| person.waiting.is_stale(leader, now))
+            .filter(|pending| pending.waiting.is_stale(leader, now))
         {
-            person.waiting.sent = Sent::No;
+            pending.waiting.sent = Sent::No;
             #[cfg(bug = "dup_on_retry")]
             if log_format::planted::is_on("dup_on_retry") {
-                let id = person
+                let id = pending
                     .waiting
                     .command
                     .id
                     .get()
                     .map(|byte| byte.wrapping_add(1));
-                person.waiting.command.id = CommandId::new(id);
+                pending.waiting.command.id = CommandId::new(id);
             }
         }
         self.observations.recall(leader, now);
@@ -262,8 +262,8 @@ impl Outbox {
 
     /// Marks a command that the leader did not accept, to be sent again at the next opportunity.
     pub(super) fn not_taken(&mut self, ticket: Ticket) {
-        if let Some(person) = self.people.get_mut(&ticket) {
-            person.waiting.sent = Sent::No;
+        if let Some(pending) = self.people.get_mut(&ticket) {
+            pending.waiting.sent = Sent::No;
         } else {
             self.observations.not_taken(ticket);
         }
@@ -271,8 +271,8 @@ impl Outbox {
 
     /// Records the entry at which a command was committed.
     pub(super) fn committed(&mut self, ticket: Ticket, index: LogIndex) {
-        if let Some(person) = self.people.get_mut(&ticket) {
-            person.waiting.committed = Some(index);
+        if let Some(pending) = self.people.get_mut(&ticket) {
+            pending.waiting.committed = Some(index);
         } else {
             self.observations.committed(ticket, index);
         }
@@ -280,9 +280,9 @@ impl Outbox {
 
     /// Handles a command that the leader has refused.
     pub(super) fn rejected(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
-        if let Some(person) = self.people.remove(&ticket) {
+        if let Some(pending) = self.people.remove(&ticket) {
             outputs.extend(
-                person
+                pending
                     .caller
                     .map(|ticket| Output::Reply { ticket, outcome }),
             );
@@ -294,12 +294,12 @@ impl Outbox {
     /// Answers commands that are folded into this host's views. Returns the sources of observed
     /// attacks whose provisional blocks the log has now decided on.
     pub(super) fn settle(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
-        self.people.retain(|_, person| {
-            let settled = person.waiting.is_settled(applied);
-            if let (true, Some(index)) = (settled, person.waiting.committed) {
+        self.people.retain(|_, pending| {
+            let settled = pending.waiting.is_settled(applied);
+            if let (true, Some(index)) = (settled, pending.waiting.committed) {
                 let outcome = Outcome::Committed { index };
                 outputs.extend(
-                    person
+                    pending
                         .caller
                         .map(|ticket| Output::Reply { ticket, outcome }),
                 );
@@ -312,16 +312,16 @@ impl Outbox {
     /// Answers the commands that have waited too long, and those that came when too many waited. A
     /// command that was never sent is known to have no effect.
     pub(super) fn expire(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        self.people.retain(|_, person| {
-            let is_late = person.deadline <= now.monotonic;
+        self.people.retain(|_, pending| {
+            let is_late = pending.deadline <= now.monotonic;
             if is_late {
-                let outcome = if person.was_sent {
+                let outcome = if pending.was_sent {
                     Outcome::Unknown
                 } else {
                     Outcome::Busy
                 };
                 outputs.extend(
-                    person
+                    pending
                         .caller
                         .map(|ticket| Output::Reply { ticket, outcome }),
                 );

@@ -72,16 +72,16 @@ impl Switch {
 
     /// Since when the switch has been in watch mode; `None` if it is not, or the time is unknown.
     pub fn open_since(&self) -> Option<Timestamp> {
-        let orders = std::iter::once(self).chain(&self.earlier);
-        orders
-            .take_while(|order| order.mode == EnforcementMode::Watch)
+        let settings = std::iter::once(self).chain(&self.earlier);
+        settings
+            .take_while(|setting| setting.mode == EnforcementMode::Watch)
             .last()?
             .at
     }
 
     /// The oldest setting that is newer than what the log has.
     pub fn next_after(&self, logged: Timestamp) -> Option<&Self> {
-        let is_new = |order: &&Self| order.at.is_some_and(|at| logged < at);
+        let is_new = |setting: &&Self| setting.at.is_some_and(|at| logged < at);
         std::iter::once(self)
             .chain(&self.earlier)
             .take_while(is_new)
@@ -119,8 +119,8 @@ impl Switch {
 
     /// Formats the setting and its history as the text of the file.
     pub fn write(&self) -> String {
-        let orders = std::iter::once(self).chain(&self.earlier);
-        let orders = orders.map(
+        let settings = std::iter::once(self).chain(&self.earlier);
+        let settings = settings.map(
             |Self {
                  mode,
                  by,
@@ -137,7 +137,7 @@ impl Switch {
                 )
             },
         );
-        orders.collect()
+        settings.collect()
     }
 }
 
@@ -172,9 +172,9 @@ mod tests {
             "a name has one line"
         );
         assert_eq!(Switch::read("").mode, EnforcementMode::Block);
-        let of_before = Switch::read("watch\nroot\nold\n");
+        let old_format = Switch::read("watch\nroot\nold\n");
         assert_eq!(
-            (of_before.mode, of_before.at, of_before.earlier.len()),
+            (old_format.mode, old_format.at, old_format.earlier.len()),
             (EnforcementMode::Watch, None, 0)
         );
     }
@@ -196,9 +196,9 @@ mod tests {
         }
         let switch = switch.unwrap();
         let mut logged = Timestamp::ZERO;
-        let mut told = Vec::new();
+        let mut received = Vec::new();
         while let Some(next) = switch.next_after(logged) {
-            told.push((next.mode, next.note.visible()));
+            received.push((next.mode, next.note.visible()));
             logged = next.at.unwrap();
         }
         // Ending twice counts once, and a clock that went back loses no setting.
@@ -209,7 +209,10 @@ mod tests {
             (watch, "13"),
             (block, "5"),
         ];
-        assert_eq!(told, expected.map(|(mode, note)| (mode, note.to_owned())));
+        assert_eq!(
+            received,
+            expected.map(|(mode, note)| (mode, note.to_owned()))
+        );
     }
 
     #[test]

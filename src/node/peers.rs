@@ -144,8 +144,8 @@ impl Peers {
     /// How long a host has been silent; `None` if it has sent a ping within [`QUIET_AFTER`].
     pub(super) fn silence_of(&self, host: HostId, now: Now) -> Option<Duration> {
         let heard = self.peers.get(&host).and_then(|peer| peer.last_heard);
-        let quiet = now.monotonic.saturating_sub(heard.unwrap_or(self.started));
-        (heard.is_none() || quiet >= QUIET_AFTER).then_some(quiet)
+        let silence = now.monotonic.saturating_sub(heard.unwrap_or(self.started));
+        (heard.is_none() || silence >= QUIET_AFTER).then_some(silence)
     }
 
     /// The level of events that a host can read; `None` until it has reported its version.
@@ -189,7 +189,7 @@ impl Peers {
 
     /// Handles a ping. A status that does not decode comes from a newer host, and still counts as a
     /// sign of life.
-    pub(super) fn heard(&mut self, from: HostId, said: &[u8], now: Now) {
+    pub(super) fn heard(&mut self, from: HostId, ping: &[u8], now: Now) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
@@ -199,8 +199,8 @@ impl Peers {
             peer.pings = 0;
         }
         peer.pings = peer.pings.saturating_add(1);
-        if let Some(said) = wire::Ping::decode(said) {
-            peer.said = said;
+        if let Some(ping) = wire::Ping::decode(ping) {
+            peer.said = ping;
         }
     }
 
@@ -227,12 +227,13 @@ impl Peers {
         commit: LogIndex,
         now: Now,
     ) -> impl Iterator<Item = (HostId, Progress)> {
-        let heard = self
+        let answering = self
             .peers
             .iter()
             .filter(move |(host, _)| self.silence_of(**host, now).is_none());
-        let said = heard.map(|(host, peer)| (*host, peer.said.applied, &peer.said.status));
-        said.chain([(self.this_host, applied, &self.own_status)])
+        let reports = answering.map(|(host, peer)| (*host, peer.said.applied, &peer.said.status));
+        reports
+            .chain([(self.this_host, applied, &self.own_status)])
             .map(move |(host, applied, status)| {
                 (
                     host,
@@ -270,17 +271,17 @@ impl Peers {
                 Some(HostState::Inactive { .. }) => false,
                 Some(HostState::Removed) | None => continue,
             };
-            let quiet = now
+            let silence = now
                 .monotonic
                 .saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
-            let has_vanished = quiet >= VANISHED_AFTER && model.compute().has_vanished(host);
-            if is_active && (quiet >= INACTIVE_AFTER || has_vanished) {
+            let has_vanished = silence >= VANISHED_AFTER && model.compute().has_vanished(host);
+            if is_active && (silence >= INACTIVE_AFTER || has_vanished) {
                 due.push(CommandBody::MarkHostInactive {
                     host,
-                    last_heard: now.wall.before(quiet),
+                    last_heard: now.wall.before(silence),
                 });
             }
-            if !is_active && !has_vanished && quiet < BACK_WITHIN && peer.pings >= BACK_PINGS {
+            if !is_active && !has_vanished && silence < BACK_WITHIN && peer.pings >= BACK_PINGS {
                 due.push(CommandBody::MarkHostActive { host });
             }
         }
@@ -393,14 +394,14 @@ impl Node {
         let last_heard = peer
             .last_heard
             .map(|heard| now.monotonic.saturating_sub(heard));
-        let quiet = last_heard.unwrap_or_else(|| now.monotonic.saturating_sub(peer.known_since));
-        let is_marked = matches!(
+        let silence = last_heard.unwrap_or_else(|| now.monotonic.saturating_sub(peer.known_since));
+        let is_marked_inactive = matches!(
             self.model.host_state(host),
             Some(HostState::Inactive { .. })
         );
-        let presence = if quiet < QUIET_AFTER && last_heard.is_some() {
+        let presence = if silence < QUIET_AFTER && last_heard.is_some() {
             Presence::Active
-        } else if status.leader.is_some() && (is_marked || quiet >= INACTIVE_AFTER) {
+        } else if status.leader.is_some() && (is_marked_inactive || silence >= INACTIVE_AFTER) {
             Presence::Inactive
         } else {
             Presence::Unknown
@@ -416,7 +417,7 @@ impl Node {
             role,
             presence,
             last_heard,
-            unknown_since: (presence != Presence::Active).then(|| now.wall.before(quiet)),
+            unknown_since: (presence != Presence::Active).then(|| now.wall.before(silence)),
             applied: peer.said.applied,
             commit: peer.said.commit,
             clock_offset_ms: peer.clock_offset_ms,

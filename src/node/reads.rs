@@ -130,10 +130,10 @@ impl Reads {
         self.take(|read| matches!(read.reader, Reader::Refusal { .. }))
     }
 
-    fn take(&mut self, is_meant: impl Fn(&Read) -> bool) -> Vec<Reader> {
+    fn take(&mut self, is_selected: impl Fn(&Read) -> bool) -> Vec<Reader> {
         let taken = self
             .waiting
-            .extract_if(.., |_, read| is_meant(read))
+            .extract_if(.., |_, read| is_selected(read))
             .map(|(_, read)| read.reader);
         let taken: Vec<Reader> = taken.collect();
         for reader in &taken {

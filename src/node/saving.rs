@@ -96,7 +96,7 @@ impl Node {
         let CommandBody::RemoveHost { host } = *body else {
             return None;
         };
-        let lacks = |member: HostId| match member == self.identity.host {
+        let lacks_chapters = |member: HostId| match member == self.identity.host {
             true => Some(self.lacks_chapters()),
             false => self.peers.lacks_chapters(member, now),
         };
@@ -105,10 +105,12 @@ impl Node {
             .members()
             .map(|member| member.host)
             .filter(|member| *member != host);
-        let heard = Vec::from_iter(others.filter_map(lacks));
+        let others_lack = Vec::from_iter(others.filter_map(lacks_chapters));
         let detail = "no other host that answers has all old chapters of the log yet; wait until one has fetched \
                       them from this host, which its background task `log_upkeep` shows";
-        let is_needed = lacks(host) == Some(false) && !heard.is_empty() && !heard.contains(&false);
+        let is_needed = lacks_chapters(host) == Some(false)
+            && !others_lack.is_empty()
+            && !others_lack.contains(&false);
         is_needed.then(|| refuse("host_lags", detail.to_owned()))
     }
 
@@ -183,17 +185,17 @@ impl Node {
         let seals = compared.get(..compared.partition_point(|seal| seal.last.index <= commit))?;
         let durable = seals.last()?.last.index;
         let chapters = self.model.chapters();
-        let every = self.tracker.settings().retention_every.min(SAVE_EVERY);
+        let interval = self.tracker.settings().retention_every.min(SAVE_EVERY);
         let cut_at = |number: u64| {
             chapters
                 .get(ChapterNumber::new(number))
-                .map(|held| held.cut_at)
+                .map(|entry| entry.cut_at)
         };
-        let period = |at: Timestamp| u128::from(at.nanos()) / every.as_nanos().max(1);
+        let period = |at: Timestamp| u128::from(at.nanos()) / interval.as_nanos().max(1);
         let is_due = |seal: &&Seal| {
             let number = seal.chapter.get();
             let is_quiet = cut_at(number + 1).is_none()
-                && cut_at(number).is_some_and(|at| at.after(every) <= now.wall);
+                && cut_at(number).is_some_and(|at| at.after(interval) <= now.wall);
             is_quiet || cut_at(number).map(period) != cut_at(number - 1).map(period)
         };
         let saved = self.saving.newest.map(|header| header.name.chapter);
@@ -273,8 +275,8 @@ impl Node {
             form,
             hash,
         };
-        let is_asked = Feature::Expiry.is_in(level) && !self.model.is_sensor_only(saved.host);
-        (is_asked && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
+        let must_announce = Feature::Expiry.is_in(level) && !self.model.is_sensor_only(saved.host);
+        (must_announce && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
     }
 
     /// Records that the chapters of a snapshot have arrived, some perhaps without their files.

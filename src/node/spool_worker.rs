@@ -50,12 +50,12 @@ impl<D: Disk> SpoolWorker<D> {
     }
 
     /// Carries out the pending requests. All records are appended with one write and one sync,
-    /// unless a read comes between them. `tell` receives the answers for the node. After an error
+    /// unless a read comes between them. `answer` receives the answers for the node. After an error
     /// the contents of the disk are unknown, and the process must end.
     pub fn carry_out(
         &mut self,
         orders: impl IntoIterator<Item = SpoolOrder>,
-        tell: &mut dyn FnMut(Spooled),
+        answer: &mut dyn FnMut(Spooled),
     ) -> Result<(), SpoolError> {
         let mut records = Vec::new();
         for order in orders {
@@ -65,18 +65,21 @@ impl<D: Disk> SpoolWorker<D> {
                 // records, and each record would then cost a sync.
                 SpoolOrder::Taken(upto) => self.taken = self.taken.max(upto),
                 SpoolOrder::LeaveBehind => {
-                    self.append(&std::mem::take(&mut records), tell)?;
+                    self.append(&std::mem::take(&mut records), answer)?;
                     self.spool.close_file();
                 }
                 // A read returns all records that were appended before it, and none that came
                 // later.
-                SpoolOrder::Read { from, most } => {
-                    self.append(&std::mem::take(&mut records), tell)?;
-                    self.read(from, most, tell)?;
+                SpoolOrder::Read {
+                    from,
+                    most: max_records,
+                } => {
+                    self.append(&std::mem::take(&mut records), answer)?;
+                    self.read(from, max_records, answer)?;
                 }
             }
         }
-        self.append(&records, tell)?;
+        self.append(&records, answer)?;
         self.forget()
     }
 
@@ -93,7 +96,7 @@ impl<D: Disk> SpoolWorker<D> {
     fn append(
         &mut self,
         records: &[SpoolRecord],
-        tell: &mut dyn FnMut(Spooled),
+        answer: &mut dyn FnMut(Spooled),
     ) -> Result<(), SpoolError> {
         let Some(last) = records.last() else {
             return Ok(());
@@ -121,7 +124,7 @@ impl<D: Disk> SpoolWorker<D> {
             }
             Err(error) => return Err(error),
         }
-        tell(Spooled::Durable {
+        answer(Spooled::Durable {
             upto: last.sequence,
             count: records.len() as u64,
         });
@@ -134,19 +137,19 @@ impl<D: Disk> SpoolWorker<D> {
     fn read(
         &mut self,
         from: OriginSequence,
-        most: usize,
-        tell: &mut dyn FnMut(Spooled),
+        max_records: usize,
+        answer: &mut dyn FnMut(Spooled),
     ) -> Result<(), SpoolError> {
         let mut items = Vec::new();
         let mut is_end = true;
         for item in self.spool.pending(from) {
-            if items.len() == most {
+            if items.len() == max_records {
                 is_end = false;
                 break;
             }
             items.push(item.map_err(|source| SpoolError::Read { source })?);
         }
-        tell(Spooled::Read { items, is_end });
+        answer(Spooled::Read { items, is_end });
         Ok(())
     }
 }

@@ -17,19 +17,19 @@ const DATA: &str = "/data";
 fn a_read_that_fails_is_no_end_of_the_spool() {
     let disk = Arc::new(MemoryDisk::new());
     disk.create_dir(Path::new(DATA)).unwrap();
-    let mut tracker = open(&disk);
+    let mut worker = open(&disk);
     // The records go into two files.
     let records = [record(1), record(2)];
-    let mut told = Vec::new();
+    let mut answers = Vec::new();
     for record in records.clone() {
-        tracker
+        worker
             .carry_out([SpoolOrder::Append(record)], &mut |answer| {
-                told.push(answer)
+                answers.push(answer)
             })
             .unwrap();
     }
     for after in 0..2 {
-        told.clear();
+        answers.clear();
         disk.inject(Fault {
             operation: Operation::Length,
             after,
@@ -39,22 +39,22 @@ fn a_read_that_fails_is_no_end_of_the_spool() {
             from: OriginSequence::new(1),
             most: 10,
         };
-        let done = tracker.carry_out([read], &mut |answer| told.push(answer));
-        assert!(matches!(done, Err(SpoolError::Read { .. })), "{done:?}");
-        assert_eq!(told, []);
+        let result = worker.carry_out([read], &mut |answer| answers.push(answer));
+        assert!(matches!(result, Err(SpoolError::Read { .. })), "{result:?}");
+        assert_eq!(answers, []);
     }
     // The process has ended; the next one reads everything.
-    drop(tracker);
+    drop(worker);
     let read = SpoolOrder::Read {
         from: OriginSequence::new(1),
         most: 10,
     };
     open(&disk)
-        .carry_out([read], &mut |answer| told.push(answer))
+        .carry_out([read], &mut |answer| answers.push(answer))
         .unwrap();
     let items = records.map(SpoolItem::Record).to_vec();
     assert_eq!(
-        told,
+        answers,
         [Spooled::Read {
             items,
             is_end: true
@@ -73,13 +73,13 @@ fn other_orders_between_records_cost_no_sync_of_their_own() {
             ..record(sequence)
         })
     };
-    let mut told = Vec::new();
+    let mut answers = Vec::new();
     let orders = [small(1), taken(), small(2), taken(), small(3)];
     open(&disk)
-        .carry_out(orders, &mut |answer| told.push(answer))
+        .carry_out(orders, &mut |answer| answers.push(answer))
         .unwrap();
     assert_eq!(
-        told,
+        answers,
         [Spooled::Durable {
             upto: OriginSequence::new(3),
             count: 3

@@ -135,34 +135,34 @@ pub fn expired_at(error: &anyhow::Error) -> Option<LogIndex> {
     }
 }
 
-/// Folds the entries up to this one. `see` gets each entry before it is folded.
+/// Folds the entries up to this one. `inspect` gets each entry before it is folded.
 pub fn fold<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
     upto: LogIndex,
-    see: &mut dyn FnMut(&Envelope),
+    inspect: &mut dyn FnMut(&Envelope),
 ) -> anyhow::Result<()> {
     for entry in history.iter(folded.applied().next(), upto.next()) {
         let entry = entry.context("read committed entries")?;
         if let Some(envelope) = foldable(&entry)? {
-            see(&envelope);
+            inspect(&envelope);
             folded.fold(entry.index, &envelope);
         }
     }
     Ok(())
 }
 
-/// Reads a state. Parts of the attack log in `held` are shared.
+/// Reads a state. It shares the parts of the attack log that are in `loaded_parts`.
 pub(crate) fn load<F: DiskFile>(
     mut reader: Reader<F>,
-    held: &[Part],
+    loaded_parts: &[Part],
 ) -> Result<(Header, Folded), SavedError> {
     if reader.header.form > FORM {
         return Err(SavedError::Newer(reader.header.name));
     }
     let (mut folded, attacks) = Folded::from_frames(&reader.hashed()?)?;
     if !reader.header.name.is_past {
-        folded.read_attacks(attacks, held, || reader.frame())?;
+        folded.read_attacks(attacks, loaded_parts, || reader.frame())?;
     }
     Ok((reader.finish()?, folded))
 }
@@ -181,14 +181,15 @@ pub fn headers<D: Disk>(place: DataPlace<'_, D>) -> Vec<Header> {
 /// warning.
 pub fn newest<D: Disk>(
     history: &History<D>,
-    held: &[Part],
+    loaded_parts: &[Part],
     fits: impl Fn(&Header) -> bool,
 ) -> Option<(Header, Folded)> {
     let (disk, data) = history.place();
     let mut fitting = Vec::from_iter(headers(history.place()).into_iter().filter(fits));
     fitting.sort_by_key(|header| (header.last, !header.name.is_past));
     fitting.into_iter().rev().find_map(|header| {
-        let loaded = Reader::open(disk, data, header.name).and_then(|reader| load(reader, held));
+        let loaded =
+            Reader::open(disk, data, header.name).and_then(|reader| load(reader, loaded_parts));
         let loaded = loaded.map_err(|error| format!("{:#}", anyhow::Error::new(error)));
         loaded
             .inspect_err(|error| tracing::warn!(error, "a saved state cannot be used"))
@@ -201,12 +202,12 @@ pub fn ahead_of<D: Disk>(
     history: &History<D>,
     folded: &Folded,
     upto: LogIndex,
-    held: &[Part],
+    loaded_parts: &[Part],
 ) -> Option<Folded> {
     let fits = |header: &Header| {
         !header.name.is_past && folded.applied() < header.last && header.last <= upto
     };
-    newest(history, held, fits).map(|(_, state)| state)
+    newest(history, loaded_parts, fits).map(|(_, state)| state)
 }
 
 /// The entry nearest to `wanted` whose state is known. The fold up to `wanted` has failed at
@@ -269,8 +270,7 @@ fn write_as<D: Disk>(
     } else {
         Some(folded.attack_frames())
     };
-    let hash_of =
-        |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
+    let hash_of = |state: &Folded| projections::state_hash(&state.model, &state.views);
     let written = state::write(
         disk,
         data,
@@ -327,9 +327,9 @@ fn save<D: Disk>(
     save_own(context, order).or_else(|error| {
         // The state is fetched, since the entries before it may have expired, or be in chapters
         // that this host does not have yet.
-        let is_given =
+        let has_fetched =
             fetch::state_of_a_voter(context.history, context.repair_sources, durable).is_some();
-        if is_given {
+        if has_fetched {
             save_own(context, order)
         } else {
             Err(error)
@@ -354,11 +354,12 @@ fn save_own<D: Disk>(
             .and_then(Reader::check)
             .is_ok()
     };
-    let will_do = |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);
+    let is_acceptable =
+        |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);
     if let Some(header) = headers(history.place())
         .into_iter()
         .rev()
-        .filter(will_do)
+        .filter(is_acceptable)
         .find(is_sound)
     {
         return Ok(header);

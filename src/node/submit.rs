@@ -141,12 +141,12 @@ impl Node {
         let clock = now.wall;
         let now = speculation.time(now);
         let priority = command.body.priority();
-        let room = match priority {
+        let limit = match priority {
             CommandPriority::Observation => MAX_IN_FLIGHT - KEPT_FOR_PEOPLE,
             CommandPriority::Ordinary | CommandPriority::Necessary => MAX_IN_FLIGHT,
         };
         let is_early = speculation.has_gap_before(command) || awaits_level;
-        if room <= self.waiting.len() || is_early {
+        if limit <= self.waiting.len() || is_early {
             return self.answer(requester, Outcome::Busy, outputs);
         }
         // This is the last entry that the decision is based on.
@@ -525,7 +525,7 @@ impl Node {
         let stalled = self
             .stalls
             .due(self.model.compute(), leader.since, leader.now);
-        let first = speculation
+        let first_defaults = speculation
             .model
             .lacks_safe_defaults()
             .then_some(Report::FirstDefaults);
@@ -534,7 +534,7 @@ impl Node {
             .due(self.model.compute(), leader)
             .into_iter()
             .chain(stalled)
-            .chain(first);
+            .chain(first_defaults);
         bodies.extend(lapsed.map(|report| CommandBody::compute(ComputeCommand::Report(report))));
         let settings = speculation.model.settings();
         bodies.extend(
@@ -589,9 +589,9 @@ impl Speculation {
     /// clock catches up, no block would end, and the events of hours would count as one moment.
     fn time(&self, now: Now) -> Now {
         let (accepted_at, at) = self.began;
-        let led = now.monotonic.saturating_sub(at);
+        let time_as_leader = now.monotonic.saturating_sub(at);
         Now {
-            wall: now.wall.max(Times::slowed(accepted_at, led)),
+            wall: now.wall.max(Times::slowed(accepted_at, time_as_leader)),
             ..now
         }
     }
@@ -625,10 +625,10 @@ impl Speculation {
         if let CommandBody::DropSpool(dropped) = body {
             first = first.min(dropped.from); // It stands for all the numbers that it names.
         }
-        let known = self
+        let acknowledged = self
             .model
             .acknowledged(origin.host, origin.incarnation)
             .get();
-        known + 1 < first.get() && !Observations::is_first_of_a_start(first)
+        acknowledged + 1 < first.get() && !Observations::is_first_of_a_start(first)
     }
 }

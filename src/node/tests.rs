@@ -295,9 +295,9 @@ fn an_observation_waits_for_a_leader_and_is_delivered_after_the_election() {
 
 #[test]
 fn a_host_whose_seal_is_another_one_halts_and_names_both() {
-    let here = seal_of_one_entry();
-    for (seal, is_halted) in [(here.hash(), false), ([9; 32], true)] {
-        let mut node = host_with_a_chapter(here.clone(), seal).node;
+    let local_seal = seal_of_one_entry();
+    for (seal, is_halted) in [(local_seal.hash(), false), ([9; 32], true)] {
+        let mut node = host_with_a_chapter(local_seal.clone(), seal).node;
         let mut outputs = Vec::new();
         node.start(&mut outputs);
         node.handle_all([Input::Tick], at(TICK), &mut outputs);
@@ -310,7 +310,7 @@ fn a_host_whose_seal_is_another_one_halts_and_names_both() {
         assert_eq!(halted.is_some(), is_halted, "{halted:?}");
         if let Some(text) = halted {
             assert!(
-                text.contains("chapter 1") && text.contains(&hex(&here.hash())),
+                text.contains("chapter 1") && text.contains(&hex(&local_seal.hash())),
                 "{text}"
             );
             assert!(text.contains(&hex(&seal)), "{text}");
@@ -337,18 +337,18 @@ fn seal_of_one_entry() -> Seal {
     }
 }
 
-/// A single host that is not started yet. Its own seal of the first chapter is `here`, and its log
-/// names the seal `named` and a saved state.
-fn host_with_a_chapter(here: Seal, named: Hash) -> Host {
+/// A single host that is not started yet. Its own seal of the first chapter is `local_seal`, and
+/// its log names the seal `logged_hash` and a saved state.
+fn host_with_a_chapter(local_seal: Seal, logged_hash: Hash) -> Host {
     let mut host = Host::new(ONE, &[ONE], |wal| {
-        let chapter = here.chapter;
+        let chapter = local_seal.chapter;
         let cut = ChapterEvent::Cut(ChapterCut {
             chapter,
-            last: here.last.index,
+            last: local_seal.last.index,
         });
         let sealed = ChapterEvent::Sealed(ChapterSealed {
             chapter,
-            seal: named,
+            seal: logged_hash,
         });
         let saved = ChapterEvent::StateSaved(StateSaved {
             chapter,
@@ -378,7 +378,7 @@ fn host_with_a_chapter(here: Seal, named: Hash) -> Host {
     let key = WitnessKey::from_seed(&[1; 32]).expect("a key");
     host.node = host.node.with_chapters(
         ChapterSettings::default(),
-        vec![here],
+        vec![local_seal],
         LogPosition::default(),
         key,
     );
@@ -773,11 +773,11 @@ impl Host {
         match output {
             Output::Send { to, message } => vec![(to, message)],
             Output::Spool(record) => {
-                let told = Spooled::Durable {
+                let report = Spooled::Durable {
                     upto: record.sequence,
                     count: 1,
                 };
-                waiting.push_back((id, Input::Spooled(told)));
+                waiting.push_back((id, Input::Spooled(report)));
                 Vec::new()
             }
             Output::SpoolTaken { .. } => Vec::new(),

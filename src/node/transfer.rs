@@ -105,10 +105,11 @@ impl Node {
         }
         let progress = status.progress.iter().find(|(host, _)| *host == to);
         let matched = progress.map_or(0, |(_, matched)| matched.get());
-        let lacks = status.last.get().saturating_sub(matched);
-        if lacks > CATCH_UP_ENTRIES {
-            let detail =
-                format!("host {to} lacks {lacks} entries; try again when it has caught up");
+        let missing_entries = status.last.get().saturating_sub(matched);
+        if missing_entries > CATCH_UP_ENTRIES {
+            let detail = format!(
+                "host {to} lacks {missing_entries} entries; try again when it has caught up"
+            );
             return Err(refuse("host_lags", detail));
         }
         Ok(())

@@ -133,10 +133,10 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
             let blocks = items
                 .iter()
                 .map(|item| block_message(item.source, item.seconds, &item.note));
-            let mut all = proto::BlockAddresses::new();
-            all.set_items(blocks.collect());
-            all.set_by(actor_bytes(by));
-            message.set_block_all(all);
+            let mut block_all = proto::BlockAddresses::new();
+            block_all.set_items(blocks.collect());
+            block_all.set_by(actor_bytes(by));
+            message.set_block_all(block_all);
         }
         CommandBody::UnblockAddress {
             source,
@@ -150,8 +150,8 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
             unblock.set_by(actor_bytes(by));
             message.set_unblock(unblock);
         }
-        CommandBody::Compute(asked) => {
-            message.set_compute(codec::encode_command(asked).unwrap_or_default())
+        CommandBody::Compute(command) => {
+            message.set_compute(codec::encode_command(command).unwrap_or_default())
         }
         CommandBody::Together(parts) => message.set_together(together::message(parts, by)),
         CommandBody::UnblockAddresses { networks } => {
@@ -262,10 +262,10 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, WireError> {
     };
     let observed_at = Timestamp::from_nanos(message.get_observed_at());
     let expected_version = message.get_expected_version();
-    let said_by = message.by.take();
+    let explicit_actor = message.by.take();
     let body = message.body.take().ok_or(WireError::Field("body"))?;
     let (body, by) = decode_body(body, expected_version)?;
-    let by = said_by.map_or(Ok(by), |actor| read_actor(&actor))?;
+    let by = explicit_actor.map_or(Ok(by), |actor| read_actor(&actor))?;
     let by = message
         .requested
         .take()
@@ -298,7 +298,7 @@ fn decode_body(
 ) -> Result<(CommandBody, Actor), WireError> {
     use proto::Command_oneof_body as Body;
     Ok(match body {
-        Body::observation(told) => (asking_for(told.get_fact())?, Actor::System),
+        Body::observation(observation) => (asking_for(observation.get_fact())?, Actor::System),
         Body::own_fact(fact) | Body::fact(fact) => (asking_for(&fact)?, Actor::System),
         Body::settings(fact) => {
             let event = decode_fact(&fact)?;
@@ -333,13 +333,16 @@ fn decode_body(
                 actor(block.get_by()),
             )
         }
-        Body::block_all(all) => {
-            let items = all
+        Body::block_all(message) => {
+            let items = message
                 .get_items()
                 .iter()
                 .map(block_item)
                 .collect::<Result<_, _>>()?;
-            (CommandBody::BlockAddresses { items }, actor(all.get_by()))
+            (
+                CommandBody::BlockAddresses { items },
+                actor(message.get_by()),
+            )
         }
         Body::unblock(unblock) => {
             let source = address(unblock.get_source())?;
@@ -354,9 +357,9 @@ fn decode_body(
                 actor(unblock.get_by()),
             )
         }
-        Body::unblock_all(all) => (lists::unblock_all(&all)?, Actor::System),
-        Body::compute(asked) => (
-            CommandBody::compute(codec::decode_command(&asked).ok_or(WireError::Field("compute"))?),
+        Body::unblock_all(message) => (lists::unblock_all(&message)?, Actor::System),
+        Body::compute(bytes) => (
+            CommandBody::compute(codec::decode_command(&bytes).ok_or(WireError::Field("compute"))?),
             Actor::System,
         ),
         Body::together(parts) => (together::command(&parts)?, Actor::System),

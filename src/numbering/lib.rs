@@ -169,9 +169,10 @@ pub struct Closed<'a> {
 impl Closed<'_> {
     /// Whether calls to this destination are blocked.
     pub fn has(self, toll: Toll) -> bool {
-        let is_new = |spared: &Vec<Toll>| !is_cheap(toll) && spared.binary_search(&toll).is_err();
+        let is_unusual =
+            |spared: &Vec<Toll>| !is_cheap(toll) && spared.binary_search(&toll).is_err();
         let stops = |stop: &TollStop| {
-            stop.burst.contains(&toll) || stop.spared.as_ref().is_some_and(is_new)
+            stop.burst.contains(&toll) || stop.spared.as_ref().is_some_and(is_unusual)
         };
         self.is_home_only || self.stop.is_some_and(stops)
     }

@@ -38,52 +38,58 @@ impl Plan {
         let Some(home) = self.home else {
             return Vec::new();
         };
-        let plain = self.without_lead(home, closed);
-        let known = Vec::from_iter(
+        let unprefixed = self.without_lead(home, closed);
+        let trunk_prefixes = Vec::from_iter(
             self.format
                 .prefixes
                 .iter()
                 .flat_map(|prefix| as_in_uri(prefix)),
         );
-        let of_burst = closed
+        let burst_leads = closed
             .stop
             .into_iter()
             .flat_map(|stop| &stop.leads)
             .flat_map(|lead| as_in_uri(lead));
-        let mut all = Vec::from_iter(known.iter().map(|text| Prefix {
+        let mut prefixes = Vec::from_iter(trunk_prefixes.iter().map(|text| Prefix {
             text: text.clone(),
             digits: 0,
             is_toll: false,
         }));
-        for lead in known.iter().cloned().chain([String::new()]).chain(of_burst) {
-            if all.len() > MAX_PREFIXES {
+        for lead in trunk_prefixes
+            .iter()
+            .cloned()
+            .chain([String::new()])
+            .chain(burst_leads)
+        {
+            if prefixes.len() > MAX_PREFIXES {
                 break;
             }
-            let is_of_other = |text: &str| {
-                known
+            let has_longer_trunk_prefix = |text: &str| {
+                trunk_prefixes
                     .iter()
                     .any(|other| lead.len() < other.len() && text.starts_with(other))
             };
-            let behind = plain.iter().map(|prefix| Prefix {
+            let with_lead = unprefixed.iter().map(|prefix| Prefix {
                 text: format!("{lead}{}", prefix.text),
                 ..*prefix
             });
-            all.extend(behind.filter(|prefix| {
+            prefixes.extend(with_lead.filter(|prefix| {
                 !prefix.is_toll
-                    || !(is_of_other(&prefix.text) || self.may_begin_domestic(home, &prefix.text))
+                    || !(has_longer_trunk_prefix(&prefix.text)
+                        || self.may_begin_domestic(home, &prefix.text))
             }));
         }
-        all.sort_by_key(|prefix| (Reverse(prefix.text.len()), prefix.is_toll));
-        all
+        prefixes.sort_by_key(|prefix| (Reverse(prefix.text.len()), prefix.is_toll));
+        prefixes
     }
 
     fn without_lead(&self, home: &Region, closed: Closed<'_>) -> Vec<Prefix> {
         let code = home.code().to_string();
         let exits = self.exits(home);
-        let mut all = Vec::new();
+        let mut prefixes = Vec::new();
         for (start, is_toll) in self.verdicts(home, closed) {
             let mut add = |text: String, digits: usize| {
-                all.push(Prefix {
+                prefixes.push(Prefix {
                     text,
                     digits: if is_toll { digits } else { 0 },
                     is_toll,
@@ -119,8 +125,8 @@ impl Plan {
                 add(national.to_owned(), digits);
             }
         }
-        all.retain(|prefix| !prefix.is_toll || !self.may_begin_domestic(home, &prefix.text));
-        all
+        prefixes.retain(|prefix| !prefix.is_toll || !self.may_begin_domestic(home, &prefix.text));
+        prefixes
     }
 
     fn verdicts(&self, home: &Region, closed: Closed<'_>) -> Verdicts {
@@ -138,34 +144,39 @@ impl Plan {
                     && !(self.is_free(region) || is_premium_usual || is_domestic)
             })
         };
-        let mut all = Verdicts::new();
+        let mut verdicts = Verdicts::new();
         for first in '1'..='9' {
             let codes = Region::codes().filter(|code| code.to_string().starts_with(first));
             let starts =
                 codes.flat_map(|code| areas(code).into_iter().map(move |area| (code, area)));
-            let each = Verdicts::from_iter(
+            let by_area = Verdicts::from_iter(
                 starts.map(|(code, area)| (format!("{code}{area}"), is_closed(code, &area))),
             );
-            let of_most = each.len() < 2 * each.values().filter(|is_toll| **is_toll).count();
-            all.extend(each.into_iter().filter(|(_, is_toll)| *is_toll != of_most));
-            all.insert(first.to_string(), of_most);
+            let majority_verdict =
+                by_area.len() < 2 * by_area.values().filter(|is_toll| **is_toll).count();
+            verdicts.extend(
+                by_area
+                    .into_iter()
+                    .filter(|(_, is_toll)| *is_toll != majority_verdict),
+            );
+            verdicts.insert(first.to_string(), majority_verdict);
         }
         // The home's calling code must also outrank the prefixes of another exit code that it
         // begins.
-        all.entry(home.code().to_string()).or_insert(false);
+        verdicts.entry(home.code().to_string()).or_insert(false);
         if closed.has(home.toll(true)) {
             let starts = (100..1_000).map(|start: u16| start.to_string());
             let premium = starts
                 .filter(|start| home.premium().can_begin(start) && !self.may_begin_national(start));
-            all.extend(premium.map(|start| (format!("{}{start}", home.code()), true)));
+            verdicts.extend(premium.map(|start| (format!("{}{start}", home.code()), true)));
         }
-        all
+        verdicts
     }
 
     /// The exit codes to match: 00, the shortest ones of the home country, a plus, and the empty
     /// one if the trunk uses E.164.
     fn exits(&self, home: &Region) -> Vec<String> {
-        let mut all = vec![COMMON_EXIT.to_owned()];
+        let mut exits = vec![COMMON_EXIT.to_owned()];
         let mut starts = vec![String::new()];
         for _ in 0..MAX_EXIT {
             let longer = starts
@@ -174,19 +185,19 @@ impl Plan {
             starts = longer
                 .filter(|start| home.exits().can_begin(start))
                 .collect();
-            all.extend(
+            exits.extend(
                 starts
                     .iter()
                     .filter(|exit| home.exits().matches(exit) && *exit != COMMON_EXIT)
                     .cloned(),
             );
         }
-        all.truncate(MAX_EXITS);
-        all.extend(PLUSES.map(str::to_owned));
+        exits.truncate(MAX_EXITS);
+        exits.extend(PLUSES.map(str::to_owned));
         if self.format.is_e164 {
-            all.push(String::new());
+            exits.push(String::new());
         }
-        all
+        exits
     }
 
     fn may_begin_national(&self, digits: &str) -> bool {
@@ -211,12 +222,12 @@ impl Plan {
 
 /// The first digits that tell the countries of a calling code apart.
 fn areas(code: u16) -> Vec<String> {
-    let all = match code {
+    let range = match code {
         NANP => 200..1_000,
         _ if SPLIT_CODES.contains(&code) => 0..10,
         _ => return vec![String::new()],
     };
-    all.map(|area: u16| area.to_string()).collect()
+    range.map(|area: u16| area.to_string()).collect()
 }
 
 /// Whether a text that begins with this exit code may also be a call to the home country through
@@ -242,10 +253,10 @@ fn has_other_exit(home: &Region, exit: &str, text: &str) -> bool {
 
 /// Returns a prefix both as it is dialled and percent-encoded as in a URI.
 fn as_in_uri(prefix: &str) -> Vec<String> {
-    let mut both = vec![
+    let mut spellings = vec![
         prefix.to_owned(),
         prefix.replace('#', "%23").replace('+', "%2B"),
     ];
-    both.dedup();
-    both
+    spellings.dedup();
+    spellings
 }

@@ -24,33 +24,37 @@ impl Plan {
     pub fn examine(&self, dialled: &str) -> (Reading, Option<Written>) {
         let text = plain(dialled);
         let starts = self.starts_in(&text);
-        let behind = |start: usize| self.numbers_at(&text, start);
-        let known = Vec::from_iter(starts.iter().flat_map(|start| behind(*start)));
-        if let Some(found) = known.iter().find(|(_, number)| self.is_domestic(number)) {
-            return (Reading::AtHome, written(&text, found));
+        let numbers_from = |start: usize| self.numbers_at(&text, start);
+        let at_known_starts = Vec::from_iter(starts.iter().flat_map(|start| numbers_from(*start)));
+        if let Some(candidate) = at_known_starts
+            .iter()
+            .find(|(_, number)| self.is_domestic(number))
+        {
+            return (Reading::AtHome, written(&text, candidate));
         }
         let start = starts.first().copied().unwrap_or_default();
         let rest = text.get(start..).unwrap_or_default();
         if rest.bytes().filter(u8::is_ascii_digit).count() < MIN_DIGITS {
             return (Reading::AtHome, None);
         }
-        let later = Vec::from_iter(
+        let later_numbers = Vec::from_iter(
             (1..=TrunkPrefixes::MAX_LENGTH)
                 .filter(|at| start < *at)
-                .flat_map(behind),
+                .flat_map(numbers_from),
         );
-        let first = Vec::from_iter(known.into_iter().filter(|(at, _)| *at == start));
-        let foreign = self.likeliest(&text, &first, &later);
-        let may_be_prefixed = |found: &&Placed| self.may_be_prefixed(&text, found, foreign);
-        let guesses = Vec::from_iter(later.iter().filter(may_be_prefixed));
+        let first_numbers =
+            Vec::from_iter(at_known_starts.into_iter().filter(|(at, _)| *at == start));
+        let foreign = self.likeliest(&text, &first_numbers, &later_numbers);
+        let may_be_prefixed = |candidate: &&Placed| self.may_be_prefixed(&text, candidate, foreign);
+        let guesses = Vec::from_iter(later_numbers.iter().filter(may_be_prefixed));
         let guess = guesses
             .iter()
             .find(|guess| foreign.is_none_or(|foreign| self.outweighs(guess, foreign)));
         let foreign = if guess.is_none() { foreign } else { None };
         match foreign {
-            Some(found) => (self.judge(&text, found, guesses.is_empty()), None),
+            Some(candidate) => (self.judge(&text, candidate, guesses.is_empty()), None),
             None => {
-                let is_local = self.home.is_some() && is_local(rest, &first);
+                let is_local = self.home.is_some() && is_local(rest, &first_numbers);
                 let reading = if is_local {
                     Reading::AtHome
                 } else {

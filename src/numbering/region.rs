@@ -77,11 +77,11 @@ impl Region {
 
     /// The region whose rates a number has. Canada's numbers count as those of the United States.
     pub(crate) fn of_number(code: u16, national: &str) -> Option<&'static Self> {
-        let all = Self::with_code(code);
-        let claiming = all
+        let regions = Self::with_code(code);
+        let region_of_area = regions
             .iter()
             .find(|region| SPLIT_CODES.contains(&code) && region.has_area_of(national));
-        claiming.or(all.first())
+        region_of_area.or(regions.first())
     }
 
     pub(crate) fn code(&self) -> u16 {
@@ -99,20 +99,20 @@ impl Region {
     /// All kinds of numbers but those with a premium rate.
     pub(crate) fn ordinary_kinds(&self) -> impl Iterator<Item = &'static Descriptor> {
         let kinds = self.data.descriptors();
-        let of_people = [
+        let personal_kinds = [
             kinds.fixed_line(),
             kinds.mobile(),
             kinds.voip(),
             kinds.personal_number(),
             kinds.pager(),
         ];
-        let of_services = [
+        let service_kinds = [
             kinds.toll_free(),
             kinds.shared_cost(),
             kinds.uan(),
             kinds.voicemail(),
         ];
-        of_people.into_iter().chain(of_services).flatten()
+        personal_kinds.into_iter().chain(service_kinds).flatten()
     }
 
     pub(crate) fn ordinary(&self) -> &Pattern {

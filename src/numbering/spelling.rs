@@ -89,11 +89,13 @@ impl Plan {
         if text.len() < MIN_DIGITS || !is_digits(text) {
             return Vec::new();
         }
-        let mut all = Vec::from_iter(self.behind_exits(text));
-        let Some(home) = self.home else { return all };
+        let mut numbers = Vec::from_iter(self.behind_exits(text));
+        let Some(home) = self.home else {
+            return numbers;
+        };
         let at_home = |national: &str, spelling| Number::new(home.code(), national, spelling);
         let national = without_national_prefix(home, text);
-        all.extend(
+        numbers.extend(
             national
                 .iter()
                 .filter_map(|digits| at_home(digits, Spelling::National)),
@@ -110,13 +112,13 @@ impl Plan {
         } else {
             None
         };
-        let both = if home.is_bare_usual() {
+        let by_likelihood = if home.is_bare_usual() {
             [bare, e164]
         } else {
             [e164, bare]
         };
-        all.extend(both.into_iter().flatten());
-        all
+        numbers.extend(by_likelihood.into_iter().flatten());
+        numbers
     }
 
     /// Whether numbers without any prefix are plausible. They are not on a trunk that expects a

@@ -245,12 +245,12 @@ fn only_a_plus_tells_the_home() {
 struct Prng(u64);
 
 impl Prng {
-    fn below(&mut self, most: usize) -> usize {
+    fn below(&mut self, bound: usize) -> usize {
         self.0 = self
             .0
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % most
+        (self.0 >> 33) as usize % bound
     }
 
     fn digits(&mut self, count: usize) -> String {

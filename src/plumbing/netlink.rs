@@ -57,14 +57,14 @@ pub fn query<T>(
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> io::Result<Vec<T>> {
     let mut request = Writer::default();
-    let begun = request.begin(kind, flags | NLM_F_REQUEST, 0);
+    let start = request.begin(kind, flags | NLM_F_REQUEST, 0);
     request.extend(body);
-    request.end_message(begun);
+    request.end_message(start);
     for _ in 0..MAX_DUMP_ATTEMPTS {
-        let mut found = Vec::new();
-        let mut take = |payload: &[u8]| found.extend(read(payload));
+        let mut items = Vec::new();
+        let mut take = |payload: &[u8]| items.extend(read(payload));
         if query_once(protocol, request.bytes(), flags == NLM_F_DUMP, &mut take)? == Answer::Whole {
-            return Ok(found);
+            return Ok(items);
         }
     }
     Err(io::Error::other(

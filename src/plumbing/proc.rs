@@ -229,13 +229,13 @@ mod tests {
               31 1 0:5 / /srv/a\\040b\\011c\\012d\\134040\xc3\xa9 ro - nfs4 nas:/my\\040share rw\n\
               32 1 0:6 / /mnt rw - tmpfs  ro\n",
         );
-        let places = Vec::from_iter(
+        let mount_points = Vec::from_iter(
             mounts
                 .iter()
                 .map(|mount| mount.mount_point.as_os_str().as_bytes()),
         );
         assert_eq!(
-            places,
+            mount_points,
             [
                 &b"/srv/B\xfcro"[..],
                 b"/srv/a b\tc\nd\\040\xc3\xa9",
@@ -299,9 +299,9 @@ mod tests {
         // The kernel may skip a line while other sockets come and go.
         let state = |protocol, end: io::Result<SocketAddr>| {
             let end = end.unwrap();
-            let is_meant = |socket: &Socket| socket.local == end && socket.inode != 0;
+            let is_own_socket = |socket: &Socket| socket.local == end && socket.inode != 0;
             let socket = (0..100)
-                .find_map(|_| sockets(protocol).find(is_meant))
+                .find_map(|_| sockets(protocol).find(is_own_socket))
                 .unwrap();
             [socket.is_listening, socket.is_established]
         };

@@ -366,7 +366,7 @@ impl NamespaceHandle {
 impl Drop for Namespaces {
     fn drop(&mut self) {
         // A failure cannot be reported from here. The next start lists what was left behind.
-        let _removed = self.remove();
+        let _ = self.remove();
     }
 }
 
@@ -459,7 +459,7 @@ fn address_line(address: IpAddr) -> String {
 /// Runs a command to completion, with `input` as its standard input.
 fn run(command: &mut Command, input: &str) -> Result<(), NamespaceError> {
     let text = format!("{command:?}").replace('"', "");
-    let ran = |source| NamespaceError::Run {
+    let run_error = |source| NamespaceError::Run {
         command: text.clone(),
         source,
     };
@@ -468,21 +468,21 @@ fn run(command: &mut Command, input: &str) -> Result<(), NamespaceError> {
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
-        .map_err(ran)?;
+        .map_err(run_error)?;
     // A program that refuses the first line does not read the rest, and its error output says why.
     let written = child
         .stdin
         .take()
         .map_or(Ok(()), |mut pipe| pipe.write_all(input.as_bytes()));
-    let output = child.wait_with_output().map_err(ran)?;
+    let output = child.wait_with_output().map_err(run_error)?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         return Err(NamespaceError::Refused {
             command: text,
-            said,
+            said: stderr,
         });
     }
-    written.map_err(ran)
+    written.map_err(run_error)
 }
 
 #[cfg(test)]

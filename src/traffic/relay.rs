@@ -79,7 +79,7 @@ pub fn inner(path: &Path, target: SocketAddr, stop: &Stop) -> Result<(), RelayEr
             )
         });
     // The socket is not needed any more; a path that is gone already is no failure.
-    let _removed = std::fs::remove_file(path);
+    let _ = std::fs::remove_file(path);
     served
 }
 
@@ -136,7 +136,7 @@ fn serve<A: Side, B: Side>(
         let stop = stop.clone();
         thread::spawn(move || {
             // If the far side is unreachable, this connection is closed and the browser retries.
-            let _carried = connect().and_then(|far| carry(&near, &far, &stop));
+            let _ = connect().and_then(|far| carry(&near, &far, &stop));
             open.fetch_sub(1, Ordering::SeqCst);
         });
     }
@@ -153,15 +153,15 @@ fn carry(near: &impl Side, far: &impl Side, stop: &Stop) -> io::Result<()> {
     let back = thread::spawn(move || copy(&mut back_from, &mut back_to, &back_stop));
     let mut from = near.duplicate()?;
     let mut to = far.duplicate()?;
-    let there = copy(&mut from, &mut to, stop);
+    let forward_result = copy(&mut from, &mut to, stop);
     let back = back.join().unwrap_or(Ok(()));
-    there.and(back)
+    forward_result.and(back)
 }
 
 fn copy(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()> {
-    let moved = pump(from, to, stop);
+    let result = pump(from, to, stop);
     // The other direction may go on after a clean end, and has no peer after an error.
-    let how = if moved.is_ok() && !stop.ended() {
+    let how = if result.is_ok() && !stop.ended() {
         Shutdown::Write
     } else {
         Shutdown::Both
@@ -170,7 +170,7 @@ fn copy(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()>
     if how == Shutdown::Both {
         let _closed = from.close(how);
     }
-    moved
+    result
 }
 
 fn pump(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()> {

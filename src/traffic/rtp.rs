@@ -22,6 +22,7 @@ const HEADER_BYTES: usize = 12;
 pub(super) fn tone(payload_type: u8, number: u16, source: u32) -> Vec<u8> {
     // Both values encode about -31 dB.
     let level = if payload_type == PCMA { 0x7e } else { 0x50 };
+    // 0x80 is RTP version 2, without padding, extension or contributing sources.
     let mut packet = vec![0x80, payload_type];
     packet.extend(number.to_be_bytes());
     packet.extend((u32::from(number) * u32::from(SAMPLES)).to_be_bytes());

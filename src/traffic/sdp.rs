@@ -16,13 +16,13 @@ pub(super) struct Stream {
 
 /// An offer or an answer that asks for audio at this address.
 pub(super) fn describe(audio: SocketAddr) -> String {
-    let here = format!(
+    let connection = format!(
         "IN IP{} {}",
         if audio.is_ipv4() { 4 } else { 6 },
         audio.ip()
     );
     format!(
-        "v=0\r\no=- 1 1 {here}\r\ns=-\r\nc={here}\r\nt=0 0\r\nm=audio {} RTP/AVP 0\r\na=rtpmap:0 PCMU/8000\r\n",
+        "v=0\r\no=- 1 1 {connection}\r\ns=-\r\nc={connection}\r\nt=0 0\r\nm=audio {} RTP/AVP 0\r\na=rtpmap:0 PCMU/8000\r\n",
         audio.port()
     )
 }
@@ -38,6 +38,7 @@ pub(super) fn g711_stream(answer: &str) -> Option<Stream> {
         .lines()
         .filter_map(|line| line.strip_prefix("c=")?.rsplit(' ').next()?.parse().ok());
     let is_unreachable = |address: IpAddr| address.is_unspecified() || address.is_loopback();
+    // True if there is at least one address, and all of them are unreachable.
     if addresses.map(is_unreachable).min() == Some(true) {
         return None;
     }

@@ -34,14 +34,14 @@ impl Stop {
 
     /// Asks the program to end.
     pub fn end(&self) {
-        let held = self
+        let guard = self
             .shared
             .lock
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         self.shared.ended.store(true, Ordering::SeqCst);
         self.shared.changed.notify_all();
-        drop(held);
+        drop(guard);
     }
 
     /// Whether the program is to end.
@@ -51,7 +51,7 @@ impl Stop {
 
     /// Waits for the end, at most this long; returns whether it has come.
     pub fn wait(&self, at_most: Duration) -> bool {
-        let held = self
+        let guard = self
             .shared
             .lock
             .lock()
@@ -59,7 +59,7 @@ impl Stop {
         let waited = self
             .shared
             .changed
-            .wait_timeout_while(held, at_most, |()| !self.ended());
+            .wait_timeout_while(guard, at_most, |()| !self.ended());
         drop(waited.unwrap_or_else(PoisonError::into_inner));
         self.ended()
     }
@@ -90,7 +90,7 @@ impl Stop {
             .enable_io()
             .build()?;
         let (mut terminate, mut interrupt) = {
-            let _inside = runtime.enter();
+            let _runtime_guard = runtime.enter();
             (
                 signal(SignalKind::terminate())?,
                 signal(SignalKind::interrupt())?,

@@ -173,7 +173,7 @@ impl Tap {
         for Output { records, finished } in outputs {
             drop(records);
             // An error means that the writer has ended already: nothing is left to wait for.
-            let _ended = finished.recv_timeout(FINISH);
+            let _ = finished.recv_timeout(FINISH);
         }
     }
 }
@@ -188,8 +188,8 @@ impl Output {
             .spawn(move || {
                 // A reader that goes away ends this output and no other; dropping the queue
                 // notifies the recorder.
-                let _written = write_all(&target, &queue);
-                let _told = finish.send(());
+                let _ = write_all(&target, &queue);
+                let _ = finish.send(());
             })
             .map_err(|error| TapError::Start(path.to_owned(), error))?;
         Ok(Self { records, finished })
@@ -225,14 +225,14 @@ fn file_header() -> Vec<u8> {
 /// A packet behind its record header.
 fn record(at: Timestamp, packet: &[u8]) -> Vec<u8> {
     let micros = at.nanos() / 1_000;
-    let kept = packet.get(..SNAP_BYTES).unwrap_or(packet);
-    let mut record = Vec::with_capacity(16 + kept.len());
+    let captured = packet.get(..SNAP_BYTES).unwrap_or(packet);
+    let mut record = Vec::with_capacity(16 + captured.len());
     // The file format ends in 2106.
     record.extend_from_slice(&((micros / 1_000_000) as u32).to_ne_bytes());
     record.extend_from_slice(&((micros % 1_000_000) as u32).to_ne_bytes());
-    record.extend_from_slice(&(kept.len() as u32).to_ne_bytes());
+    record.extend_from_slice(&(captured.len() as u32).to_ne_bytes());
     record.extend_from_slice(&(packet.len() as u32).to_ne_bytes());
-    record.extend_from_slice(kept);
+    record.extend_from_slice(captured);
     record
 }
 

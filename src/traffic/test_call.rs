@@ -83,7 +83,7 @@ fn failed(fault: TestCallFault, status: Option<u16>) -> TestCall {
 fn call_echo(
     phone: &mut UserAgent<'_>,
     audio: &UdpSocket,
-    echo_by: Instant,
+    echo_deadline: Instant,
 ) -> io::Result<TestCall> {
     let dialled = Instant::now();
     let mut dialog = phone.dialog_with_echo();
@@ -94,14 +94,14 @@ fn call_echo(
     if !answer.is_success() {
         return Ok(failed(TestCallFault::CallRefused, Some(answer.status)));
     }
-    let heard = match sdp::g711_stream(&answer.body) {
-        Some(stream) => talk(phone, &mut dialog, audio, stream, echo_by),
+    let result = match sdp::g711_stream(&answer.body) {
+        Some(stream) => talk(phone, &mut dialog, audio, stream, echo_deadline),
         None => Ok(failed(TestCallFault::UnusableSdp, None)),
     };
     phone.hang_up(&mut dialog, PARTING_LIMIT)?;
     Ok(TestCall {
         setup_millis,
-        ..heard?
+        ..result?
     })
 }
 
@@ -110,7 +110,7 @@ fn talk(
     dialog: &mut Dialog,
     audio: &UdpSocket,
     stream: sdp::Stream,
-    echo_by: Instant,
+    echo_deadline: Instant,
 ) -> io::Result<TestCall> {
     let server = SocketAddr::new(phone.server().ip(), stream.port);
     let source = clock::prng()?.next_u32();
@@ -122,7 +122,7 @@ fn talk(
     while !dialog.has_ended && !echo.is_whole() {
         let now = Instant::now();
         let is_silent = !echo.has_audio() && began + SILENCE_LIMIT <= now;
-        let has_no_echo = !echo.has_begun() && echo_by <= now;
+        let has_no_echo = !echo.has_begun() && echo_deadline <= now;
         if is_silent || has_no_echo || (echo.is_all_sent() && next_packet + LAST_ECHO_LIMIT <= now)
         {
             break;
@@ -148,16 +148,16 @@ fn talk(
         }
         phone.serve(dialog)?;
     }
-    let heard = echo.result();
+    let result = echo.result();
     let fault = if dialog.has_ended && !echo.is_whole() {
         Some(TestCallFault::HungUp)
     } else {
-        heard.fault
+        result.fault
     };
     Ok(TestCall {
         fault,
         audio_port: Some(stream.port),
-        ..heard
+        ..result
     })
 }
 

@@ -16,10 +16,10 @@ pub(super) fn text(value: Option<&[u8]>) -> String {
 
 /// The values of all headers with this name.
 pub(super) fn values(message: &Message<'_>, name: &str) -> Vec<String> {
-    let named = message
+    let matching = message
         .headers()
         .filter(|header| header.name.eq_ignore_ascii_case(name.as_bytes()));
-    named.map(|header| text(Some(header.value))).collect()
+    matching.map(|header| text(Some(header.value))).collect()
 }
 
 /// The expiry that a REGISTER asks for: the Contact's parameter, or else the Expires header.

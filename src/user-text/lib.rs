@@ -37,18 +37,18 @@ pub fn decode(bytes: &[u8]) -> Decoded<'_> {
     }
     // A NUL is valid UTF-8 but counts as an error, since no editor shows it and a parser would only
     // quote it.
-    let zero = text.find('\0').map(|place| (place, ZERO_BYTES));
+    let zero = text.find('\0').map(|offset| (offset, ZERO_BYTES));
     let replaced = if has_bad_bytes {
         text.find(char::REPLACEMENT_CHARACTER)
     } else {
         None
     };
     let bad_line = zero
-        .or(replaced.map(|place| (place, BAD_BYTES)))
-        .map(|(place, advice)| {
+        .or(replaced.map(|offset| (offset, BAD_BYTES)))
+        .map(|(offset, advice)| {
             let line_ends = text
                 .bytes()
-                .take(place)
+                .take(offset)
                 .filter(|byte| *byte == b'\n')
                 .count();
             BadLine {

@@ -80,15 +80,15 @@ fn check(answers: &[Value], expected: &[Value], when: &str) {
 }
 
 /// The answers without the time at which they were given.
-fn answers(cluster: &Cluster, more: &str) -> Vec<Value> {
+fn answers(cluster: &Cluster, extra_query: &str) -> Vec<Value> {
     let answer = |path: &&str| {
-        let join = if path.contains('?') { '&' } else { '?' };
+        let separator = if path.contains('?') { '&' } else { '?' };
         let mut last = None;
         // A query about the past is answered once the log has been read that far.
         wait_until("the host has read its past", || {
             let answer = cluster
                 .api(0)
-                .call("GET", &format!("{path}{join}{more}"))
+                .call("GET", &format!("{path}{separator}{extra_query}"))
                 .unwrap();
             let is_ready = answer.body["code"] != "still_folding";
             last = Some(answer);

@@ -39,14 +39,14 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
     };
     for file in [offline(), run(&cluster, "audit export")] {
         let unblock = unblock_in(&file);
-        let said = verify(&file, &[]).unwrap();
+        let report = verify(&file, &[]).unwrap();
         assert_eq!(unblock["actor"]["name"], "Ada Lovelace");
         // The automatic seal at midnight may have come first.
-        let sealed: u64 = word_after(&said, "sealed up to entry ").parse().unwrap();
+        let sealed: u64 = word_after(&report, "sealed up to entry ").parse().unwrap();
         assert_eq!(
             unblock["sealed"],
             unblock["seq"].as_u64().unwrap() <= sealed,
-            "{said}"
+            "{report}"
         );
         verify(&file.replace("Lovelace", "Byron"), &[]).unwrap_err();
     }
@@ -57,9 +57,9 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
     wait_until("the unblock is sealed", || {
         unblock_in(&run(&cluster, "audit export --records"))["sealed"] == true
     });
-    let said = verify(&offline(), &[]).unwrap();
-    let seal = word_after(&said, "newest seal ");
-    let key = word_after(&said, "with key ");
+    let report = verify(&offline(), &[]).unwrap();
+    let seal = word_after(&report, "newest seal ");
+    let key = word_after(&report, "with key ");
     let file = run(&cluster, "audit export");
     verify(&file, &["--seal", seal, "--key", key]).unwrap();
     assert!(
@@ -72,10 +72,10 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
             .unwrap_err()
             .contains("is not signed with")
     );
-    let hidden = run(&cluster, "audit export --pseudonymise");
+    let pseudonymised = run(&cluster, "audit export --pseudonymise");
     assert!(
-        !hidden.contains(ADA)
-            && verify(&hidden, &[])
+        !pseudonymised.contains(ADA)
+            && verify(&pseudonymised, &[])
                 .unwrap_err()
                 .contains("without their proof")
     );
@@ -146,9 +146,9 @@ fn add_ada(cluster: &Cluster) -> String {
     file.to_str().unwrap().to_owned()
 }
 
-fn run(cluster: &Cluster, words: &str) -> String {
-    let output = cluster.palisade(0, &words.split(' ').collect::<Vec<_>>());
-    assert!(output.status.success(), "{words}: {output:?}");
+fn run(cluster: &Cluster, command_line: &str) -> String {
+    let output = cluster.palisade(0, &command_line.split(' ').collect::<Vec<_>>());
+    assert!(output.status.success(), "{command_line}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -162,11 +162,11 @@ fn verify(text: &str, options: &[&str]) -> Result<String, String> {
         .args(options)
         .output()
         .unwrap();
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     if output.status.success() {
-        Ok(said)
+        Ok(printed)
     } else {
-        Err(said)
+        Err(printed)
     }
 }
 
@@ -179,8 +179,8 @@ fn unblock_in(file: &str) -> Value {
     .unwrap()
 }
 
-fn word_after<'a>(text: &'a str, before: &str) -> &'a str {
-    text.split_once(before)
+fn word_after<'a>(text: &'a str, prefix: &str) -> &'a str {
+    text.split_once(prefix)
         .unwrap()
         .1
         .split([':', '\n'])

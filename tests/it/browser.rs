@@ -43,12 +43,12 @@ fn the_console_shows_an_attacker_blocked_on_three_hosts() {
         return;
     }
     // With network namespaces, the kernels drop the attacker; on loopback, the hosts only watch.
-    let (words, attacker, enforcing): (&[&str], _, _) = if may_make_namespaces(ON_A_WIRE) {
+    let (arguments, attacker, enforcing): (&[&str], _, _) = if may_make_namespaces(ON_A_WIRE) {
         (&["--no-servers"], "10.77.0.66", 3)
     } else {
         (&["--unprivileged"], "198.51.100.66", 0)
     };
-    let mut demo = Demo::start(words);
+    let mut demo = Demo::start(arguments);
     let command = password_command(&demo.wait_for_line("prints another"));
     demo.wait_for_blocked(attacker, enforcing);
     if enforcing > 0 {
@@ -122,9 +122,9 @@ fn the_console_clones_replicates_and_restores_a_server() {
     );
     let stop = Stop::new();
     let options = office_of_three();
-    let inside = stop.clone();
+    let office_stop = stop.clone();
     let phones = thread_in(&lab.cluster.network, Office, move || {
-        office::run(&options, &inside, drop)
+        office::run(&options, &office_stop, drop)
     });
     let configuration = lab.cluster.data(Host1).with_file_name("palisade.toml");
     let command = format!(
@@ -201,25 +201,27 @@ fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
 }
 
 /// Offers the console of one host on a port of another one's loopback, as `ssh -L` would.
-fn forward_console(lab: &Lab, of: DemoNamespace, to: DemoNamespace, port: u16) {
+fn forward_console(lab: &Lab, console_host: DemoNamespace, client_host: DemoNamespace, port: u16) {
     let network = &lab.cluster.network;
-    let listener = thread_in(network, to, move || TcpListener::bind(("127.0.0.1", port)))
-        .join()
-        .unwrap()
-        .unwrap();
-    thread_in(network, of, move || {
-        for near in listener.incoming().flatten() {
-            let Ok(far) = TcpStream::connect("127.0.0.1:8443") else {
+    let listener = thread_in(network, client_host, move || {
+        TcpListener::bind(("127.0.0.1", port))
+    })
+    .join()
+    .unwrap()
+    .unwrap();
+    thread_in(network, console_host, move || {
+        for client in listener.incoming().flatten() {
+            let Ok(console) = TcpStream::connect("127.0.0.1:8443") else {
                 return;
             };
-            for (mut from, mut to) in [
-                (near.try_clone().unwrap(), far.try_clone().unwrap()),
-                (far, near),
+            for (mut from, mut client_host) in [
+                (client.try_clone().unwrap(), console.try_clone().unwrap()),
+                (console, client),
             ] {
                 std::thread::spawn(move || {
-                    io::copy(&mut from, &mut to)
+                    io::copy(&mut from, &mut client_host)
                         .map(drop)
-                        .and(to.shutdown(Shutdown::Write))
+                        .and(client_host.shutdown(Shutdown::Write))
                 });
             }
         }

@@ -81,12 +81,12 @@ fn all_captures_are_played_and_the_verdicts_match_their_labels() {
         root.display()
     );
     let truth = fs::read_to_string(root.join("live/TRUTH.tsv")).unwrap();
-    let wrong: Vec<String> = truth
+    let disagreements: Vec<String> = truth
         .lines()
         .skip(1)
         .filter_map(|row| disagreement(row, &root.join("live"), &attacks))
         .collect();
-    assert_eq!(wrong, Vec::<String>::new());
+    assert_eq!(disagreements, Vec::<String>::new());
 }
 
 #[test]
@@ -97,11 +97,11 @@ fn files_that_are_not_captures_are_refused_by_name() {
     ] {
         let path = Path::new(WORKSPACE).join(path);
         let output = capture(&path);
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{said}");
+        let errors = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(2), "{errors}");
         assert!(
-            said.contains(&path.display().to_string()) && said.contains(reason),
-            "{said}"
+            errors.contains(&path.display().to_string()) && errors.contains(reason),
+            "{errors}"
         );
         assert!(output.stdout.is_empty(), "{output:?}");
     }
@@ -113,19 +113,19 @@ fn guesser() -> Vec<u8> {
     fs::read(Path::new(WORKSPACE).join("sensors/corpus/brute-401-ipv4/capture.pcap")).unwrap()
 }
 
-/// Truncates each packet of a capture to `most` bytes.
-fn cut(capture: &[u8], most: usize) -> Vec<u8> {
+/// Truncates each packet of a capture to `max_bytes`.
+fn cut(capture: &[u8], max_bytes: usize) -> Vec<u8> {
     let (header, mut rest) = capture.split_at(24);
     let mut shorter = header.to_vec();
-    while let Some((packet, behind)) = rest.split_at_checked(16) {
+    while let Some((packet, after)) = rest.split_at_checked(16) {
         let length = u32::from_le_bytes(packet[8..12].try_into().unwrap());
-        let (bytes, behind) = behind.split_at(length.try_into().unwrap());
-        let kept = &bytes[..bytes.len().min(most)];
+        let (bytes, after) = after.split_at(length.try_into().unwrap());
+        let kept = &bytes[..bytes.len().min(max_bytes)];
         shorter.extend_from_slice(&packet[..8]);
         shorter.extend_from_slice(&u32::try_from(kept.len()).unwrap().to_le_bytes());
         shorter.extend_from_slice(&packet[12..]);
         shorter.extend_from_slice(kept);
-        rest = behind;
+        rest = after;
     }
     shorter
 }
@@ -136,7 +136,7 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
     let whole = guesser();
     let mut of_wifi = whole.clone();
     of_wifi[20..24].copy_from_slice(&105_u32.to_le_bytes());
-    for (name, bytes, of_unknown_link, says) in [
+    for (name, bytes, of_unknown_link, expected_text) in [
         (
             "cut.pcap",
             cut(&whole, 60),
@@ -164,7 +164,7 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
             .output()
             .unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
-        assert!(text.contains(says), "{text}");
+        assert!(text.contains(expected_text), "{text}");
     }
 }
 
@@ -203,7 +203,7 @@ fn a_damaged_capture_does_not_stop_the_others_and_gzip_is_read() {
         .map(|line| serde_json::from_str::<Value>(line).unwrap());
     let summaries: Vec<Value> = lines.filter(|line| line["type"] == "summary").collect();
     assert_eq!(summaries.len(), files.len(), "{summaries:?}");
-    let attacks = |at: usize| summaries[at]["attacks"].as_u64().unwrap();
+    let attacks = |index: usize| summaries[index]["attacks"].as_u64().unwrap();
     assert!(attacks(3) > 0 && attacks(2) == attacks(3), "{summaries:?}");
 }
 
@@ -287,9 +287,9 @@ fn disagreement(
     let is_known = ["friendly-scanner", "sipsak", "Elite"]
         .iter()
         .any(|name| agent.starts_with(name));
-    let is_due = notes.starts_with("must_detect=yes")
+    let must_detect = notes.starts_with("must_detect=yes")
         && (["REGISTER", "OPTIONS"].contains(kind) || is_known);
     let is_seen =
         of_source.any(|attack| attack["attack"] == *kind && attack["sanction"] != "observe");
-    (is_due && !is_seen).then(|| format!("{file} {source}: {kind} is missed"))
+    (must_detect && !is_seen).then(|| format!("{file} {source}: {kind} is missed"))
 }

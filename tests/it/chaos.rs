@@ -80,7 +80,7 @@ fn pauses_partitions_and_losses_lose_no_acknowledged_event() {
     let upto = usize::try_from(applied).unwrap();
     let dumps: Vec<Vec<Value>> = DemoNamespace::HOSTS
         .into_iter()
-        .map(|place| end_and_dump(&mut cluster, place, upto))
+        .map(|host| end_and_dump(&mut cluster, host, upto))
         .collect();
     assert!(
         dumps.iter().all(|dump| *dump == dumps[0]),
@@ -102,29 +102,29 @@ fn pauses_partitions_and_losses_lose_no_acknowledged_event() {
 /// do.
 fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
     let leader = leader(cluster);
-    let place = |target| match target {
+    let host = |target| match target {
         Target::Leader => leader,
         Target::Follower => *DemoNamespace::HOSTS
             .iter()
-            .find(|place| **place != leader)
+            .find(|host| **host != leader)
             .unwrap(),
     };
     match fault {
-        Fault::Pause(target) => cluster.signal(place(target), "STOP"),
-        Fault::Cut(target, hooks) => drop_packets(cluster, place(target), hooks, ""),
+        Fault::Pause(target) => cluster.signal(host(target), "STOP"),
+        Fault::Cut(target, hooks) => drop_packets(cluster, host(target), hooks, ""),
         Fault::Loss => {
-            for place in DemoNamespace::HOSTS {
-                drop_packets(cluster, place, &[Hook::Input], "numgen random mod 100 < 20");
+            for host in DemoNamespace::HOSTS {
+                drop_packets(cluster, host, &[Hook::Input], "numgen random mod 100 < 20");
             }
         }
     }
     load.wait_for_more(DURING_FAULT, fault);
     match fault {
-        Fault::Pause(target) => cluster.signal(place(target), "CONT"),
-        Fault::Cut(target, _) => heal(cluster, place(target)),
+        Fault::Pause(target) => cluster.signal(host(target), "CONT"),
+        Fault::Cut(target, _) => heal(cluster, host(target)),
         Fault::Loss => {
-            for place in DemoNamespace::HOSTS {
-                heal(cluster, place);
+            for host in DemoNamespace::HOSTS {
+                heal(cluster, host);
             }
         }
     }
@@ -140,23 +140,23 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
         return;
     }
     let mut cluster = WireCluster::start();
-    let has_learnt = |place| {
-        let saved = std::fs::read_to_string(cluster.data(place).join("further-addresses"));
+    let has_learnt = |host| {
+        let saved = std::fs::read_to_string(cluster.data(host).join("further-addresses"));
         saved.unwrap_or_default().lines().count() == 2
     };
     wait_until("each host knows the IPv6 addresses of the others", || {
         DemoNamespace::HOSTS.into_iter().all(has_learnt)
     });
-    for place in DemoNamespace::HOSTS {
+    for host in DemoNamespace::HOSTS {
         drop_packets(
             &cluster,
-            place,
+            host,
             &[Hook::Input],
             "meta nfproto ipv4 tcp dport 7100",
         );
     }
     let count =
-        |cluster: &WireCluster, words| cluster.log(DemoNamespace::Host3).matches(words).count();
+        |cluster: &WireCluster, phrase| cluster.log(DemoNamespace::Host3).matches(phrase).count();
     let detour = "reaching a host at a further address";
     let back = "the configured address works again";
     wait_until("the hosts go on", || {
@@ -168,8 +168,8 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
     wait_until("a restart remembers the way", || {
         count(&cluster, detour) >= 2 && cluster.is_whole()
     });
-    for place in DemoNamespace::HOSTS {
-        heal(&cluster, place);
+    for host in DemoNamespace::HOSTS {
+        heal(&cluster, host);
     }
     wait_until("the hosts return", || {
         count(&cluster, back) >= 2 && cluster.is_whole()
@@ -178,9 +178,9 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
 
 pub(crate) fn drop_packets(
     cluster: &WireCluster,
-    place: DemoNamespace,
+    host: DemoNamespace,
     hooks: &[Hook],
-    which: &str,
+    packet_match: &str,
 ) {
     for hook in hooks {
         let (hook, device) = match hook {
@@ -189,17 +189,17 @@ pub(crate) fn drop_packets(
         };
         let rules = format!(
             "add table inet chaos; add chain inet chaos {hook} {{ type filter hook {hook} priority -300; }}; \
-             add rule inet chaos {hook} {device} eth0 {which} drop"
+             add rule inet chaos {hook} {device} eth0 {packet_match} drop"
         );
-        output_of(cluster.network.run_in(place, "/usr/sbin/nft").arg(rules));
+        output_of(cluster.network.run_in(host, "/usr/sbin/nft").arg(rules));
     }
 }
 
-fn heal(cluster: &WireCluster, place: DemoNamespace) {
+fn heal(cluster: &WireCluster, host: DemoNamespace) {
     output_of(
         cluster
             .network
-            .run_in(place, "/usr/sbin/nft")
+            .run_in(host, "/usr/sbin/nft")
             .args(["delete", "table", "inet", "chaos"]),
     );
 }
@@ -219,15 +219,15 @@ fn leader(cluster: &WireCluster) -> DemoNamespace {
 fn wait_for_one_state(cluster: &WireCluster) -> u64 {
     let mut states = Vec::new();
     wait_until("all hosts have the same state", || {
-        let state = |place| cluster.get(place, "/cluster?state_hash=true")["state_hash"].take();
+        let state = |host| cluster.get(host, "/cluster?state_hash=true")["state_hash"].take();
         states = DemoNamespace::HOSTS.into_iter().map(state).collect();
         states
             .iter()
             .all(|state| *state == states[0] && state.is_object())
     });
-    let words = ["cluster", "status", "--state-hash", "--format", "jsonl"];
+    let arguments = ["cluster", "status", "--state-hash", "--format", "jsonl"];
     let printed = cluster
-        .palisade(DemoNamespace::Host1, &words)
+        .palisade(DemoNamespace::Host1, &arguments)
         .output()
         .unwrap()
         .stdout;
@@ -235,10 +235,10 @@ fn wait_for_one_state(cluster: &WireCluster) -> u64 {
     states[0]["index"].as_u64().unwrap()
 }
 
-fn end_and_dump(cluster: &mut WireCluster, place: DemoNamespace, entries: usize) -> Vec<Value> {
-    cluster.signal(place, "TERM");
-    wait_until("the host exits after SIGTERM", || cluster.has_exited(place));
-    let data = cluster.data(place);
+fn end_and_dump(cluster: &mut WireCluster, host: DemoNamespace, entries: usize) -> Vec<Value> {
+    cluster.signal(host, "TERM");
+    wait_until("the host exits after SIGTERM", || cluster.has_exited(host));
+    let data = cluster.data(host);
     output_of(
         Command::new(binary())
             .args(["log", "verify", "--data"])
@@ -273,12 +273,12 @@ impl Load {
                 .into_iter()
                 .zip(20..)
                 .zip(&counts)
-                .map(|((place, net), count)| {
-                    let client = cluster.api(place);
+                .map(|((host, net), count)| {
+                    let client = cluster.api(host);
                     let stop = Arc::clone(&stop);
                     let count = Arc::clone(count);
                     let acknowledged = Arc::clone(&acknowledged);
-                    thread_in(&cluster.network, place, move || {
+                    thread_in(&cluster.network, host, move || {
                         write_on(net, &client, &stop, &count, &acknowledged)
                     })
                 });
@@ -296,8 +296,8 @@ impl Load {
             .map(|count| count.load(Ordering::SeqCst))
     }
 
-    fn wait_for_more(&self, more: usize, fault: Fault) {
-        let wanted = self.counts().iter().sum::<usize>() + more;
+    fn wait_for_more(&self, additional: usize, fault: Fault) {
+        let wanted = self.counts().iter().sum::<usize>() + additional;
         wait_until(&format!("writes are acknowledged during {fault:?}"), || {
             assert!(
                 !self.writers.iter().any(JoinHandle::is_finished),
@@ -344,11 +344,11 @@ fn write_on(
             return;
         }
         let [high, low] = number.to_be_bytes();
-        let done = write(
+        let acknowledged_write = write(
             &Ipv4Addr::new(20, net, high, low).to_string(),
             std::iter::repeat(client),
         );
-        acknowledged.lock().unwrap().push(done);
+        acknowledged.lock().unwrap().push(acknowledged_write);
         count.fetch_add(1, Ordering::SeqCst);
     }
 }

@@ -112,9 +112,9 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     cluster.wait_for_one_state();
     assert!(cluster.term(2).success());
     let control = chapter(&cluster, 2, 1).join("control.zst");
-    let gone = chapter(&cluster, 2, 2);
+    let removed_chapter = chapter(&cluster, 2, 2);
     flip_byte(&control, fs::read(&control).unwrap().len() / 2);
-    fs::remove_dir_all(&gone).unwrap();
+    fs::remove_dir_all(&removed_chapter).unwrap();
     flip_an_entry(cluster.data(2));
     cluster.restart(2);
     cluster.wait_until_whole();
@@ -131,12 +131,12 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     flip_byte(&control, 20);
     let damaged = fs::read(&control).unwrap();
     cluster.restart(2);
-    let mut ended = None;
+    let mut exit_status = None;
     wait_until("a host that finds no other host gives up", || {
-        ended = cluster.ended(2);
-        ended.is_some()
+        exit_status = cluster.ended(2);
+        exit_status.is_some()
     });
-    assert_eq!(ended.unwrap().code(), Some(1));
+    assert_eq!(exit_status.unwrap().code(), Some(1));
     assert!(
         cluster
             .log(2)
@@ -248,9 +248,9 @@ fn chapter(cluster: &Cluster, host: usize, number: u64) -> PathBuf {
     cluster.data(host).join(format!("chapters/{number:08x}"))
 }
 
-fn flip_byte(path: &Path, at: usize) {
+fn flip_byte(path: &Path, offset: usize) {
     let mut bytes = fs::read(path).unwrap();
-    bytes[at] ^= 0x10;
+    bytes[offset] ^= 0x10;
     fs::write(path, bytes).unwrap();
 }
 
@@ -267,10 +267,10 @@ fn flip_an_entry(data: &Path) {
     let bytes = fs::read(file).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     let note = NOTE.as_bytes();
-    let places: Vec<usize> = (0..end)
-        .filter(|at| bytes[*at..].starts_with(note))
+    let offsets: Vec<usize> = (0..end)
+        .filter(|offset| bytes[*offset..].starts_with(note))
         .collect();
-    flip_byte(file, places[places.len() / 2]);
+    flip_byte(file, offsets[offsets.len() / 2]);
 }
 
 /// Three hosts; an attacker with the unique text in its requests attacks the first.
@@ -303,31 +303,31 @@ fn start(folder: &Scratch) -> Cluster {
 /// files.
 fn fill_until_erased(cluster: &Cluster, hosts: &[usize]) {
     let started = Instant::now();
-    let mut cut = None;
+    let mut erased_at = None;
     let mut before = Vec::new();
     loop {
-        if cut.is_none() && cluster.log(0).contains("attack data erased") {
-            cut = Some(Instant::now());
+        if erased_at.is_none() && cluster.log(0).contains("attack data erased") {
+            erased_at = Some(Instant::now());
         }
-        let left: Vec<PathBuf> = hosts
+        let remaining: Vec<PathBuf> = hosts
             .iter()
             .flat_map(|host| files_containing(cluster.data(*host), CANARY))
             .collect();
-        if left != before {
-            let since = cut.map(|cut| cut.elapsed().as_secs());
+        if remaining != before {
+            let since = erased_at.map(|erased_at| erased_at.elapsed().as_secs());
             println!(
                 "after {} s, {since:?} s after the cut: {} files",
                 started.elapsed().as_secs(),
-                left.len()
+                remaining.len()
             );
-            for path in left.iter() {
+            for path in remaining.iter() {
                 println!("  {}", path.display());
             }
         }
-        if left.is_empty() {
+        if remaining.is_empty() {
             return;
         }
-        before = left;
+        before = remaining;
         assert!(
             started.elapsed() < ERASED_WITHIN,
             "the unique text is still in a file"
@@ -374,9 +374,9 @@ fn check_the_audit(folder: &Scratch, data: &Path) {
     assert!(!palisade(&["audit", "verify"], &file).status.success());
 }
 
-fn palisade(words: &[&str], path: &Path) -> Output {
+fn palisade(arguments: &[&str], path: &Path) -> Output {
     Command::new(binary())
-        .args(words)
+        .args(arguments)
         .arg(path)
         .output()
         .unwrap()
@@ -424,12 +424,12 @@ fn files_containing(directory: &Path, wanted: &[u8]) -> Vec<PathBuf> {
 
 fn replaced(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
-    let places: Vec<usize> = (0..bytes.len() - from.len())
-        .filter(|at| bytes[*at..].starts_with(from))
+    let offsets: Vec<usize> = (0..bytes.len() - from.len())
+        .filter(|offset| bytes[*offset..].starts_with(from))
         .collect();
-    assert!(!places.is_empty(), "the capture does not contain the text");
-    for at in places {
-        bytes[at..at + to.len()].copy_from_slice(to);
+    assert!(!offsets.is_empty(), "the capture does not contain the text");
+    for offset in offsets {
+        bytes[offset..offset + to.len()].copy_from_slice(to);
     }
     bytes
 }

@@ -157,11 +157,11 @@ fn hosts_whose_certificates_have_all_expired_renew_them() {
     // The renewal is ten days late. The third host stays off, so the majority needs a host that
     // cannot sign.
     let key = &cluster.data(1).with_file_name("ca.key");
-    let kept = fs::read(key).unwrap();
+    let key_bytes = fs::read(key).unwrap();
     fs::remove_file(key).unwrap();
     renew_at(&mut cluster, "+100d", 2);
     // Far beyond the grace period, only the certificate authority's key helps.
-    fs::write(key, kept).unwrap();
+    fs::write(key, key_bytes).unwrap();
     renew_at(&mut cluster, "+400d", 3);
 }
 
@@ -205,5 +205,8 @@ fn check_times_rise(cluster: &mut Cluster) {
         .filter_map(|entry| verify::decode(&entry.unwrap()).unwrap());
     let times: Vec<Timestamp> = envelopes.map(|envelope| envelope.accepted_at).collect();
     assert!(times.len() > 2 * STEPS.len(), "{times:?}");
-    assert!(times.is_sorted_by(|one, next| one < next), "{times:?}");
+    assert!(
+        times.is_sorted_by(|previous, next| previous < next),
+        "{times:?}"
+    );
 }

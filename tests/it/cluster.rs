@@ -86,11 +86,11 @@ impl Cluster {
             id: ClusterId::new([5; 16]),
             hosts: (1..=hosts).map(new_host).collect(),
         };
-        let made = provision::provision(&new, &folder.path().join("hosts")).unwrap();
-        let hosts = made.into_iter().map(|made| Host {
-            config: config::load(&made.configuration).unwrap(),
-            log: folder.path().join(format!("host{}.log", made.host)),
-            configuration: made.configuration,
+        let provisioned = provision::provision(&new, &folder.path().join("hosts")).unwrap();
+        let hosts = provisioned.into_iter().map(|provisioned| Host {
+            config: config::load(&provisioned.configuration).unwrap(),
+            log: folder.path().join(format!("host{}.log", provisioned.host)),
+            configuration: provisioned.configuration,
             process: None,
         });
         Self {
@@ -111,9 +111,9 @@ impl Cluster {
             &attacks.to_string(),
             "--data",
         ]);
-        let made = seed.arg(folder.path().join("hosts")).output().unwrap();
-        let said = String::from_utf8(made.stdout).unwrap();
-        let configuration = PathBuf::from(said.trim().rsplit(' ').next().unwrap());
+        let output = seed.arg(folder.path().join("hosts")).output().unwrap();
+        let printed = String::from_utf8(output.stdout).unwrap();
+        let configuration = PathBuf::from(printed.trim().rsplit(' ').next().unwrap());
         let config = config::load(&configuration).unwrap();
         let log = folder.path().join("host1.log");
         let mut cluster = Self {
@@ -270,9 +270,9 @@ impl Cluster {
             .split_whitespace()
             .collect();
         let field = |number: usize| fields[number].parse::<u64>().unwrap();
-        let up = fs::read_to_string("/proc/uptime").unwrap();
-        let up: f64 = up.split(' ').next().unwrap().parse().unwrap();
-        (field(11) + field(12), (up * 100.0) as u64 - field(19))
+        let uptime = fs::read_to_string("/proc/uptime").unwrap();
+        let uptime: f64 = uptime.split(' ').next().unwrap().parse().unwrap();
+        (field(11) + field(12), (uptime * 100.0) as u64 - field(19))
     }
 
     /// A host's data directory.
@@ -328,11 +328,11 @@ impl Cluster {
     /// The exit status of a host's process; `None` while it runs.
     pub(crate) fn ended(&mut self, host: usize) -> Option<ExitStatus> {
         let process = self.hosts[host].process.as_mut()?;
-        let ended = process.try_wait().unwrap();
-        if ended.is_some() {
+        let status = process.try_wait().unwrap();
+        if status.is_some() {
             self.hosts[host].process = None;
         }
-        ended
+        status
     }
 
     /// Kills a host with SIGKILL, as a power cut would.
@@ -350,24 +350,24 @@ impl Cluster {
     /// Sends SIGTERM to a host and waits until it exits.
     pub(crate) fn term(&mut self, host: usize) -> ExitStatus {
         let mut process = self.hosts[host].process.take().unwrap();
-        let asked = Command::new("/usr/bin/kill")
+        let kill_status = Command::new("/usr/bin/kill")
             .arg(process.id().to_string())
             .status()
             .unwrap();
-        assert!(asked.success());
-        let mut ended = None;
+        assert!(kill_status.success());
+        let mut status = None;
         wait_until("the host exits after SIGTERM", || {
-            ended = process.try_wait().unwrap();
-            ended.is_some()
+            status = process.try_wait().unwrap();
+            status.is_some()
         });
-        ended.unwrap()
+        status.unwrap()
     }
 
     /// Runs `palisade log` on this host's data directory.
-    pub(crate) fn log_command(&self, host: usize, words: &[&str]) -> Output {
+    pub(crate) fn log_command(&self, host: usize, arguments: &[&str]) -> Output {
         Command::new(binary())
             .arg("log")
-            .args(words)
+            .args(arguments)
             .arg("--data")
             .arg(self.data(host))
             .output()
@@ -375,8 +375,8 @@ impl Cluster {
     }
 
     /// A command's standard output and standard error, whether it succeeds or not.
-    pub(crate) fn says(&self, host: usize, words: &[&str]) -> String {
-        let Output { stdout, stderr, .. } = self.palisade(host, words);
+    pub(crate) fn says(&self, host: usize, arguments: &[&str]) -> String {
+        let Output { stdout, stderr, .. } = self.palisade(host, arguments);
         String::from_utf8([stdout, stderr].concat()).unwrap()
     }
 
@@ -386,10 +386,10 @@ impl Cluster {
     }
 
     /// Runs a `palisade` command with this host's configuration.
-    pub(crate) fn palisade(&self, host: usize, words: &[&str]) -> Output {
+    pub(crate) fn palisade(&self, host: usize, arguments: &[&str]) -> Output {
         let configuration = &self.hosts[host].configuration;
         Command::new(binary())
-            .args(words)
+            .args(arguments)
             .arg("--config")
             .arg(configuration)
             .output()
@@ -397,9 +397,9 @@ impl Cluster {
     }
 
     /// What one host reports about another; `null` if it does not know the other.
-    pub(crate) fn status_of(&self, asked: usize, host: usize) -> Value {
+    pub(crate) fn status_of(&self, observer: usize, host: usize) -> Value {
         let hosts = self
-            .status(asked)
+            .status(observer)
             .map_or(Value::Null, |status| status["hosts"].clone());
         let id = (host + 1).to_string();
         let rows = hosts.as_array();
@@ -430,8 +430,8 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         for host in &mut self.hosts {
             if let Some(process) = &mut host.process {
-                let _killed = process.kill();
-                let _waited = process.wait();
+                let _ = process.kill();
+                let _ = process.wait();
             }
         }
         if std::thread::panicking() {

@@ -73,8 +73,12 @@ fn what_guests_and_customers_send_is_read_whole_and_cut() {
                 .map(|file| fs::read(file).unwrap()),
         );
         assert!(inputs.len() >= 3, "{name} has {} inputs", inputs.len());
-        let taken = inputs.iter().map(|bytes| run(bytes)).max().flatten();
-        assert_ne!(taken, Some(0), "no input of {name} gets through the rules");
+        let accepted = inputs.iter().map(|bytes| run(bytes)).max().flatten();
+        assert_ne!(
+            accepted,
+            Some(0),
+            "no input of {name} gets through the rules"
+        );
         for bytes in &inputs {
             for end in (0..bytes.len()).step_by(bytes.len() / 40 + 1) {
                 let _ = run(&bytes[..end]);

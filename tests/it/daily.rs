@@ -17,18 +17,18 @@ use crate::support::{Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
 
 /// The standard output of a command that succeeds.
-fn run(cluster: &Cluster, words: &[&str]) -> String {
-    let output = cluster.palisade(0, words);
+fn run(cluster: &Cluster, arguments: &[&str]) -> String {
+    let output = cluster.palisade(0, arguments);
     assert!(
         output.status.success(),
-        "{words:?}: {}",
+        "{arguments:?}: {}",
         String::from_utf8_lossy(&output.stderr)
     );
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn objects(cluster: &Cluster, words: &[&str]) -> Vec<Value> {
-    let lines = run(cluster, &[words, &["--format", "jsonl"]].concat());
+fn objects(cluster: &Cluster, arguments: &[&str]) -> Vec<Value> {
+    let lines = run(cluster, &[arguments, &["--format", "jsonl"]].concat());
     lines
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
@@ -47,17 +47,18 @@ fn the_most_attacked_customer_of_a_day_is_found_from_the_shell() {
     let mut cluster = Cluster::seeded(450);
     cluster.restart(0);
     cluster.wait_until_whole();
-    let all = objects(&cluster, &["attacks"]);
-    assert_eq!(all.len(), 450, "three pages");
+    let attacks = objects(&cluster, &["attacks"]);
+    assert_eq!(attacks.len(), 450, "three pages");
     assert_eq!(
         objects(&cluster, &["attacks", "--limit", "201"]),
-        all[..201]
+        attacks[..201]
     );
 
-    let day = &all[100]["accepted_at"].as_str().unwrap()[..10];
-    let victim = all[100]["victim"].as_str().unwrap();
+    let day = &attacks[100]["accepted_at"].as_str().unwrap()[..10];
+    let victim = attacks[100]["victim"].as_str().unwrap();
     let of_day = || {
-        all.iter()
+        attacks
+            .iter()
             .filter(|attack| attack["accepted_at"].as_str().unwrap().starts_with(day))
     };
     let on_victim = of_day().filter(|attack| attack["victim"] == victim).count();
@@ -214,9 +215,9 @@ fn files_from_other_machines_do_not_keep_a_host_from_starting() {
 fn strict_clients_accept_first_and_renewed_certificates() {
     let mut cluster = Cluster::make(1);
     let folder = cluster.data(0).parent().unwrap().to_owned();
-    let openssl = |words: &str| {
+    let openssl = |arguments: &str| {
         let mut command = Command::new("/usr/bin/openssl");
-        command.current_dir(&folder).args(words.split(' '));
+        command.current_dir(&folder).args(arguments.split(' '));
         command
     };
     let strictly = "verify -x509_strict -purpose sslserver -CAfile ca.pem host.pem";
@@ -245,10 +246,10 @@ fn at_a_terminal_removing_a_host_needs_a_yes() {
         configuration.display()
     );
     let answer = |word: &str| {
-        let typed = format!("echo {word} | script --quiet --command '{command}' /dev/null");
+        let shell_line = format!("echo {word} | script --quiet --command '{command}' /dev/null");
         String::from_utf8(
             Command::new("/bin/sh")
-                .args(["-c", &typed])
+                .args(["-c", &shell_line])
                 .output()
                 .unwrap()
                 .stdout,

@@ -32,8 +32,8 @@ fn the_kernels_of_three_hosts_drop_only_the_attackers() {
         (1..=3).all(|host| demo.dropped(host) > 0)
     });
     demo.signal("-INT");
-    let ended = demo.wait_for_exit();
-    assert!(ended.success(), "{ended}");
+    let status = demo.wait_for_exit();
+    assert!(status.success(), "{status}");
     let lines = demo.end();
     let starts: Vec<usize> = (0..lines.len())
         .filter(|at| lines[*at].ends_with(": nft list ruleset"))
@@ -121,16 +121,16 @@ fn without_privileges_the_demo_only_watches() {
     });
     assert!(demo.wait_for_line("203.0.113.").ends_with(", and more"));
     demo.signal("-INT");
-    let ended = demo.wait_for_exit();
-    assert!(ended.success(), "{ended}");
+    let status = demo.wait_for_exit();
+    assert!(status.success(), "{status}");
     demo.end();
 }
 
 #[test]
 fn a_demo_with_a_time_limit_exits_by_itself() {
     let mut demo = Demo::start(&["--unprivileged", "--for", "1"]);
-    let ended = demo.wait_for_exit();
-    assert!(ended.success(), "{ended}");
+    let status = demo.wait_for_exit();
+    assert!(status.success(), "{status}");
     demo.end();
 }
 
@@ -142,17 +142,17 @@ fn a_demo_cleans_up_whenever_it_receives_a_signal() {
     } else {
         &[&["--unprivileged"]]
     };
-    for words in privileges {
+    for arguments in privileges {
         for (signal, line) in [
             ("-TERM", "three hosts"),
             ("-INT", "one-time password"),
             ("-TERM", "blocked: "),
         ] {
-            let mut demo = Demo::start(words);
+            let mut demo = Demo::start(arguments);
             demo.wait_for_line(line);
             demo.signal(signal);
-            let ended = demo.wait_for_exit();
-            assert!(ended.success(), "{signal} after {line:?}: {ended}");
+            let status = demo.wait_for_exit();
+            assert!(status.success(), "{signal} after {line:?}: {status}");
             demo.end();
         }
     }
@@ -216,12 +216,12 @@ pub(crate) struct Demo {
 
 impl Demo {
     /// Starts a demo with these arguments and the console on a free port.
-    pub(crate) fn start(words: &[&str]) -> Self {
+    pub(crate) fn start(arguments: &[&str]) -> Self {
         let console = free_address();
         let mut command = Command::new(binary());
         command
             .arg("demo")
-            .args(words)
+            .args(arguments)
             .args(["--console", &console.to_string()]);
         command
             .stdin(Stdio::piped())
@@ -260,19 +260,21 @@ impl Demo {
     pub(crate) fn wait_for_blocked(&mut self, address: &str, dropped_on: usize) {
         let source = format!("{address} (");
         let dropped = format!("dropped on {dropped_on} of 3");
-        let is_it = |block: &str| block.contains(&source) && block.contains(&dropped);
+        let is_wanted_block = |block: &str| block.contains(&source) && block.contains(&dropped);
         self.wait_for(&format!("{address} is {dropped}"), |demo| {
-            demo.lines().iter().any(|line| line.split("), ").any(is_it))
+            demo.lines()
+                .iter()
+                .any(|line| line.split("), ").any(is_wanted_block))
         });
     }
 
     fn wait_for(&mut self, what: &str, mut reached: impl FnMut(&Self) -> bool) {
         wait_until(what, || {
             let is_reached = reached(self);
-            let ended = self.process.try_wait().unwrap();
+            let status = self.process.try_wait().unwrap();
             assert!(
-                is_reached || ended.is_none(),
-                "the demo ended before {what}: {ended:?}"
+                is_reached || status.is_none(),
+                "the demo ended before {what}: {status:?}"
             );
             is_reached
         });
@@ -305,18 +307,18 @@ impl Demo {
             self.process.id()
         ))
         .unwrap();
-        let look = move || {
+        let read_inside = move || {
             rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
             (
                 api.get("/cluster").unwrap(),
                 output_of(Command::new("/usr/sbin/nft").args(["list", "ruleset"])),
             )
         };
-        let (status, rules) = thread::spawn(look).join().unwrap();
-        let said = status["hosts"][usize::from(host - 1)]["firewall"]["reason"]
+        let (status, rules) = thread::spawn(read_inside).join().unwrap();
+        let reason = status["hosts"][usize::from(host - 1)]["firewall"]["reason"]
             .as_str()
             .unwrap();
-        dropped_early(said) + dropped_by_rules(&rules)
+        dropped_early(reason) + dropped_by_rules(&rules)
     }
 
     fn kill_host(&self, host: u8) {
@@ -324,11 +326,11 @@ impl Demo {
         let children = output_of(
             Command::new("/usr/bin/ps").args(["-ww", "-o", "pid,args", "--ppid", &parent]),
         );
-        let is_it =
+        let is_host_process =
             |line: &&str| line.contains(" serve ") && line.contains(&format!("/host{host}/"));
         let pid = children
             .lines()
-            .find(is_it)
+            .find(is_host_process)
             .and_then(|line| line.split_whitespace().next())
             .unwrap();
         output_of(Command::new("/usr/bin/kill").args(["-KILL", pid]));
@@ -339,13 +341,13 @@ impl Demo {
     }
 
     fn wait_for_exit(&mut self) -> ExitStatus {
-        let mut ended = None;
+        let mut status = None;
         wait_until("the demo exits", || {
-            ended = self.process.try_wait().unwrap();
-            ended.is_some()
+            status = self.process.try_wait().unwrap();
+            status.is_some()
         });
         self.is_running = false;
-        ended.unwrap()
+        status.unwrap()
     }
 
     /// Checks that no files, namespaces or processes are left, and returns all printed lines.
@@ -353,7 +355,7 @@ impl Demo {
         assert!(!self.is_running);
         let prefix = format!("palisade-demo-{}", self.process.id());
         // The id of another process may begin with the same digits.
-        let names_it = |text: &str| {
+        let mentions_demo = |text: &str| {
             text.split(&prefix)
                 .skip(1)
                 .any(|rest| !rest.starts_with(char::is_numeric))
@@ -364,9 +366,9 @@ impl Demo {
             self.folder().display()
         );
         let namespaces = output_of(Command::new("/usr/sbin/ip").args(["netns", "list"]));
-        assert!(!names_it(&namespaces), "{namespaces}");
+        assert!(!mentions_demo(&namespaces), "{namespaces}");
         let processes = output_of(Command::new("/usr/bin/ps").args(["-eo", "args"]));
-        assert!(!names_it(&processes), "{processes}");
+        assert!(!mentions_demo(&processes), "{processes}");
         wait_until("both outputs are read to their end", || {
             Arc::strong_count(&self.printed) == 1
         });
@@ -382,7 +384,7 @@ impl Drop for Demo {
     fn drop(&mut self) {
         if self.is_running {
             self.signal("-TERM");
-            let _ended = self.process.wait();
+            let _ = self.process.wait();
         }
         if thread::panicking() {
             println!("--- the demo printed\n{}", self.lines().join("\n"));

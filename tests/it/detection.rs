@@ -94,15 +94,15 @@ fn record_a_day(file: &Path) {
     });
     // On a busy machine the phones fill the registrar's socket, which would drop the attacks.
     assert_eq!(office.close().sum.refusals, 0);
-    let mut words: Vec<String> = (0..12).map(|number| format!("secret{number}")).collect();
-    words.push(password_of("1001"));
+    let mut passwords: Vec<String> = (0..12).map(|number| format!("secret{number}")).collect();
+    passwords.push(password_of("1001"));
     // A busy machine answers some requests after the attackers stopped waiting; the tap has them
     // all.
-    for (source, manner) in [
+    for (source, tool) in [
         ("127.0.0.66:0", Tool::Fpbx),
         ("127.0.0.67:0", Tool::Svcrack),
     ] {
-        let options = guessing(address, manner, words.clone());
+        let options = guessing(address, tool, passwords.clone());
         guess::run(
             &GuessOptions {
                 attack: from(source),

@@ -37,27 +37,27 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
         return;
     };
     let cluster = WireCluster::start();
-    let _registrars = DemoNamespace::HOSTS
-        .map(|place| Kamailio::start(&cluster.network, place, Policy::Challenge));
+    let _registrars =
+        DemoNamespace::HOSTS.map(|host| Kamailio::start(&cluster.network, host, Policy::Challenge));
     let attacker = IpAddr::from(DemoNamespace::Attacker.ipv4().unwrap());
     let victim = IpAddr::from(DemoNamespace::Host1.ipv4().unwrap());
 
-    let words: Vec<String> = (0..2_000).map(|number| format!("word{number}")).collect();
-    let cracked = tools.svcrack(&cluster.network, victim, "1002", &words);
+    let passwords: Vec<String> = (0..2_000).map(|number| format!("word{number}")).collect();
+    let cracked = tools.svcrack(&cluster.network, victim, "1002", &passwords);
     assert!(
         !cracked.text.contains("Kx7-"),
         "the password is not found: {}",
         cracked.text
     );
-    for place in DemoNamespace::HOSTS {
+    for host in DemoNamespace::HOSTS {
         wait_until("the kernel of every host holds the attacker", || {
-            cluster.kernel_holds(place, attacker)
+            cluster.kernel_holds(host, attacker)
         });
         let block = cluster
-            .blocks(place)
+            .blocks(host)
             .into_iter()
             .find(|block| block["address"] == attacker.to_string());
-        let block = block.unwrap_or_else(|| panic!("{place} does not list {attacker}"));
+        let block = block.unwrap_or_else(|| panic!("{host} does not list {attacker}"));
         assert_eq!(
             (&block["type"], &block["known_user_agent"]),
             (&"REGISTER".into(), &true.into()),
@@ -67,20 +67,20 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
     wait_until("the kernel has dropped the rest of the word list", || {
         cluster.dropped(DemoNamespace::Host1) > 0
     });
-    let before = DemoNamespace::HOSTS.map(|place| cluster.dropped(place));
+    let before = DemoNamespace::HOSTS.map(|host| cluster.dropped(host));
 
     // The other tools and the other hosts: packets are dropped before a registrar receives them.
     let swept = tools.svmap(&cluster.network, "10.77.0.11-13");
     assert!(!swept.text.contains("10.77.0.11:5060"), "{}", swept.text);
     let enumerated = tools.svwar(&cluster.network, victim, "1000-1012", Force::GoOn);
     assert!(!enumerated.text.contains("1002"), "{}", enumerated.text);
-    for (place, before) in DemoNamespace::HOSTS.into_iter().zip(before) {
+    for (host, before) in DemoNamespace::HOSTS.into_iter().zip(before) {
         wait_until("the counter of every host rises", || {
-            before < cluster.dropped(place)
+            before < cluster.dropped(host)
         });
         println!(
-            "{place}: {} packets of SIPVicious dropped",
-            cluster.dropped(place)
+            "{host}: {} packets of SIPVicious dropped",
+            cluster.dropped(host)
         );
     }
 }
@@ -105,14 +105,14 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
         .unwrap();
     let wave = || {
         let before = verdicts_on_guesses(&cluster);
-        let words = (0..WAVE).map(|number| format!("secret{number}")).collect();
+        let passwords = (0..WAVE).map(|number| format!("secret{number}")).collect();
         let options = GuessOptions {
             attack: AttackOptions {
                 source: SocketAddr::new(attacker, 5060),
                 give_up: Duration::from_secs(3),
                 ..attack()
             },
-            ..guessing(target, Tool::Fpbx, words)
+            ..guessing(target, Tool::Fpbx, passwords)
         };
         let guesses = thread_in(&cluster.network, DemoNamespace::Attacker, move || {
             guess::run(&options, &Stop::new()).unwrap()
@@ -133,7 +133,7 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
         wait_until("the guesser is unblocked", || {
             DemoNamespace::HOSTS
                 .into_iter()
-                .all(|place| !cluster.kernel_holds(place, attacker))
+                .all(|host| !cluster.kernel_holds(host, attacker))
         });
         let again = wave();
         println!("{first} guesses at first, {again} after the unblock");
@@ -177,9 +177,10 @@ fn after_a_reboot_blocks_are_restored_before_the_sensor_starts() {
     thread_in(&cluster.network, DemoNamespace::Host1, block)
         .join()
         .unwrap();
-    let held = |cluster: &WireCluster| cluster.rules(DemoNamespace::Host1).matches("20.0.").count();
+    let block_count =
+        |cluster: &WireCluster| cluster.rules(DemoNamespace::Host1).matches("20.0.").count();
     wait_until("the kernel holds all of them", || {
-        held(&cluster) == usize::from(BLOCKS)
+        block_count(&cluster) == usize::from(BLOCKS)
     });
 
     // The sensor reads from a pipe. Opening its other end blocks until the sensor has started.
@@ -190,9 +191,9 @@ fn after_a_reboot_blocks_are_restored_before_the_sensor_starts() {
     cluster.reboot(DemoNamespace::Host1, |text| {
         text.replace("[sensor]\ndevices = [\"eth0\"]", &playback)
     });
-    let _opened = OpenOptions::new().write(true).open(&pipe).unwrap();
+    let _pipe_writer = OpenOptions::new().write(true).open(&pipe).unwrap();
     assert_eq!(
-        held(&cluster),
+        block_count(&cluster),
         usize::from(BLOCKS),
         "the sensor has started before the blocks were restored"
     );

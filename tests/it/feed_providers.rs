@@ -20,7 +20,7 @@ const MODIFIED: &str = "thu, 04 mar 2027 05:06:07 gmt";
 
 #[test]
 fn a_provider_gets_its_key_and_its_pause() {
-    let (port, asked) = provider();
+    let (port, requests) = provider();
     let mut cluster = Cluster::make(1);
     let outside = format!(
         "\n[outside]\nallow = [\"127.0.0.1\"]\nfeed_keys = {{ \"127.0.0.1\" = \"{KEY}\" }}\n"
@@ -28,8 +28,8 @@ fn a_provider_gets_its_key_and_its_pause() {
     cluster.configure(0, |text| text + &outside);
     cluster.restart(0);
     cluster.wait_until_whole();
-    let times = |part: &str| {
-        asked
+    let request_count = |part: &str| {
+        requests
             .lock()
             .unwrap()
             .iter()
@@ -70,7 +70,7 @@ fn a_provider_gets_its_key_and_its_pause() {
         Some(3)
     );
     wait_until("the version is sent", || {
-        times(&format!("\"one\"\nif-modified-since: {MODIFIED}")) > 0
+        request_count(&format!("\"one\"\nif-modified-since: {MODIFIED}")) > 0
     });
 
     // The wait is in the log, and a changed subscription does not end it.
@@ -86,7 +86,7 @@ fn a_provider_gets_its_key_and_its_pause() {
     shows(&cluster, "the server says 404");
     add(&cluster, "busy", format!("http://127.0.0.1:{port}/busy"));
     shows(&cluster, "the server was not asked; it asks to wait until");
-    assert_eq!((times("/busy"), times("/other")), (1, 0));
+    assert_eq!((request_count("/busy"), request_count("/other")), (1, 0));
 }
 
 /// A server on loopback, and the requests that it got.
@@ -104,7 +104,8 @@ fn provider() -> (u16, Arc<Mutex<Vec<String>>>) {
             let request = lines.collect::<Vec<_>>().join("\n").to_lowercase();
             let (head, body) = answer(&request);
             requests.lock().unwrap().push(request);
-            let _sent = write!(
+            // The client may have hung up.
+            let _ = write!(
                 stream,
                 "HTTP/1.1 {head}\r\ncontent-length: {}\r\n\r\n{body}",
                 body.len()

@@ -48,25 +48,25 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
         "60s",
     ]);
     wait_until("every host drops the attacker", || {
-        DemoNamespace::HOSTS.iter().all(|place| {
-            send(&cluster.network, CUSTOMER, *place);
-            send(&cluster.network, ATTACKER, *place);
-            dropped(&cluster, *place) > 0
+        DemoNamespace::HOSTS.iter().all(|host| {
+            send(&cluster.network, CUSTOMER, *host);
+            send(&cluster.network, ATTACKER, *host);
+            dropped(&cluster, *host) > 0
         })
     });
-    for place in DemoNamespace::HOSTS {
-        let before = dropped(&cluster, place);
+    for host in DemoNamespace::HOSTS {
+        let before = dropped(&cluster, host);
         for _ in 0..20 {
-            send(&cluster.network, CUSTOMER, place);
+            send(&cluster.network, CUSTOMER, host);
         }
-        send(&cluster.network, ATTACKER, place);
+        send(&cluster.network, ATTACKER, host);
         wait_until("the attacker's packet is counted", || {
-            before < dropped(&cluster, place)
+            before < dropped(&cluster, host)
         });
         assert_eq!(
-            dropped(&cluster, place),
+            dropped(&cluster, host),
             before + 1,
-            "{place} drops the customer"
+            "{host} drops the customer"
         );
     }
     wait_until("the hosts are still connected", || cluster.is_whole());
@@ -88,7 +88,7 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     wait_until("every kernel has removed the entries", || {
         DemoNamespace::HOSTS
             .iter()
-            .all(|place| !cluster.kernel_holds(*place, ATTACKER.parse().unwrap()))
+            .all(|host| !cluster.kernel_holds(*host, ATTACKER.parse().unwrap()))
     });
     assert!(run(&["feeds", "list"]).contains("expired at"));
 }
@@ -111,15 +111,16 @@ fn publish(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
             let head = format!(
                 "HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n"
             );
-            let _sent = stream.write_all((head + &body).as_bytes());
+            // The client may have hung up.
+            let _ = stream.write_all((head + &body).as_bytes());
         }
     });
 }
 
 /// Sends a packet from this address to a host's SIP port.
-fn send(network: &Namespaces, source: &str, place: DemoNamespace) {
+fn send(network: &Namespaces, source: &str, host: DemoNamespace) {
     let source = source.to_owned();
-    let target = place.ipv4().unwrap();
+    let target = host.ipv4().unwrap();
     let sending = thread_in(network, DemoNamespace::Attacker, move || {
         UdpSocket::bind((source.as_str(), 0))
             .unwrap()
@@ -130,8 +131,8 @@ fn send(network: &Namespaces, source: &str, place: DemoNamespace) {
 }
 
 /// Packets that a host dropped because a feed lists their source.
-fn dropped(cluster: &WireCluster, place: DemoNamespace) -> u64 {
-    let rules = cluster.rules(place);
+fn dropped(cluster: &WireCluster, host: DemoNamespace) -> u64 {
+    let rules = cluster.rules(host);
     let (_, counter) = rules.split_once("counter feeds4 {").unwrap();
     let packets = counter.split_once("packets ").unwrap().1;
     packets.split_whitespace().next().unwrap().parse().unwrap()

@@ -201,10 +201,10 @@ fn the_more_specific_list_entry_overrides_every_block() {
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "denied4");
         world.is_dropped(&mut firewall, "fd77::3", 5060, "denied6");
         world.is_dropped(&mut firewall, "10.77.1.2", 5060, "denied_nets4");
-        let back = Change::Disallow("10.77.0.0/24".parse().unwrap());
-        let forgiven = Change::Undeny("10.77.0.0/16".parse().unwrap());
+        let disallow = Change::Disallow("10.77.0.0/24".parse().unwrap());
+        let undeny = Change::Undeny("10.77.0.0/16".parse().unwrap());
         firewall
-            .apply(&[back, forgiven, unblock("10.77.0.3")], NOW)
+            .apply(&[disallow, undeny, unblock("10.77.0.3")], NOW)
             .unwrap();
         world.passes("10.77.1.2", 5060);
         world.passes("10.77.0.3", 5060);
@@ -522,11 +522,11 @@ fn a_restart_keeps_elements_and_counters() {
     const TEST: &str = "firewall::a_restart_keeps_elements_and_counters";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let mut former = open();
-        former.converge(&everything(), now()).unwrap();
-        world.is_dropped(&mut former, "10.77.0.2", 5090, "blocked4");
+        let mut old_firewall = open();
+        old_firewall.converge(&everything(), now()).unwrap();
+        world.is_dropped(&mut old_firewall, "10.77.0.2", 5090, "blocked4");
         let before = nft(&["-s", "-t", "list", "ruleset"]);
-        drop(former);
+        drop(old_firewall);
         world.passes("10.77.1.2", 5090);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         assert_eq!(nft(&["-s", "-t", "list", "ruleset"]), before);
@@ -585,9 +585,9 @@ fn blocks_move_from_the_inet_table_to_the_netdev_table() {
     const TEST: &str = "firewall::blocks_move_from_the_inet_table_to_the_netdev_table";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let mut former = Firewall::open(Layout::default()).unwrap();
-        former.converge(&everything(), now()).unwrap();
-        drop(former);
+        let mut old_firewall = Firewall::open(Layout::default()).unwrap();
+        old_firewall.converge(&everything(), now()).unwrap();
+        drop(old_firewall);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
         assert!(!nft(&["list", "tables"]).contains("inet"));
@@ -601,9 +601,9 @@ fn a_resized_set_keeps_its_elements() {
     const TEST: &str = "firewall::a_resized_set_keeps_its_elements";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let mut former = open();
-        former.converge(&everything(), now()).unwrap();
-        drop(former);
+        let mut old_firewall = open();
+        old_firewall.converge(&everything(), now()).unwrap();
+        drop(old_firewall);
         let listed = nft(&["list", "table", "netdev", "palisade"]);
         let smaller = listed.replace("size 262144", "size 4096");
         assert_ne!(listed, smaller);
@@ -729,12 +729,12 @@ fn a_full_set_keeps_its_elements_and_refuses_new_ones() {
         assert_eq!(firewall.converge(&desired, NOW).unwrap().refused.len(), 7);
         assert_eq!(firewall.converge(&desired, NOW).unwrap().refused.len(), 7);
         // A new process does not know the set's content and cannot probe for it: the set is full.
-        let mut unknowing = Firewall::open(on_devices(&["lo"])).unwrap();
-        unknowing
+        let mut restarted = Firewall::open(on_devices(&["lo"])).unwrap();
+        restarted
             .apply(&[freed, unblock("10.77.0.9")], NOW)
             .unwrap();
         assert_eq!(
-            unknowing
+            restarted
                 .apply(&[provisional("10.77.0.4")], NOW)
                 .unwrap()
                 .refused
@@ -854,18 +854,18 @@ impl Prng {
                 Change::Deny(net)
             }
             1 | 2 => {
-                let one = desired.denied.first().copied().unwrap_or(net);
-                desired.denied.remove(&one);
-                Change::Undeny(one)
+                let listed = desired.denied.first().copied().unwrap_or(net);
+                desired.denied.remove(&listed);
+                Change::Undeny(listed)
             }
             3 => {
                 desired.allowed.insert(net);
                 Change::Allow(net)
             }
             _ => {
-                let one = desired.allowed.last().copied().unwrap_or(net);
-                desired.allowed.remove(&one);
-                Change::Disallow(one)
+                let listed = desired.allowed.last().copied().unwrap_or(net);
+                desired.allowed.remove(&listed);
+                Change::Disallow(listed)
             }
         }
     }
@@ -877,11 +877,11 @@ fn single_changes_and_converging_lead_to_the_same_sets() {
     isolated(TEST, |_| {
         let mut firewall = open();
         let mut desired = Desired::default();
-        let mut draw = Prng(0x2545_f491_4f6c_dd1d);
+        let mut prng = Prng(0x2545_f491_4f6c_dd1d);
         let mut moved = 0;
         for round in 0..100 {
-            let count = draw.below(8) + 1;
-            let changes: Vec<Change> = (0..count).map(|_| draw.change(&mut desired)).collect();
+            let count = prng.below(8) + 1;
+            let changes: Vec<Change> = (0..count).map(|_| prng.change(&mut desired)).collect();
             let applied = firewall.apply(&changes, NOW).unwrap();
             moved += applied.added + applied.removed;
             let drift = firewall.converge(&desired, NOW).unwrap();

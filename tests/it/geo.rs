@@ -67,8 +67,8 @@ fn database(folder: &Path, day: u64, upto: u8, moved: u8) -> PathBuf {
 }
 
 /// The database that each host uses, and the problem that it reports.
-fn in_use(cluster: &Cluster, asked: usize) -> Vec<(String, String)> {
-    let status = cluster.status(asked).unwrap_or_default();
+fn in_use(cluster: &Cluster, observer: usize) -> Vec<(String, String)> {
+    let status = cluster.status(observer).unwrap_or_default();
     let hosts = status["hosts"].as_array().cloned().unwrap_or_default();
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     hosts
@@ -77,15 +77,15 @@ fn in_use(cluster: &Cluster, asked: usize) -> Vec<(String, String)> {
         .collect()
 }
 
-fn all_use(cluster: &Cluster, asked: usize, digest: &str) -> bool {
-    in_use(cluster, asked) == vec![(digest.to_owned(), String::new()); cluster.len()]
+fn all_use(cluster: &Cluster, observer: usize, digest: &str) -> bool {
+    in_use(cluster, observer) == vec![(digest.to_owned(), String::new()); cluster.len()]
 }
 
-fn update(cluster: &Cluster, host: usize, words: &[&str]) -> (Option<i32>, String) {
-    let done = cluster.palisade(host, &[&["geo", "update"], words].concat());
+fn update(cluster: &Cluster, host: usize, arguments: &[&str]) -> (Option<i32>, String) {
+    let output = cluster.palisade(host, &[&["geo", "update"], arguments].concat());
     (
-        done.status.code(),
-        String::from_utf8([done.stdout, done.stderr].concat()).unwrap(),
+        output.status.code(),
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
     )
 }
 
@@ -111,10 +111,10 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
         all_use(&cluster, 0, &digest_of(&old))
     });
 
-    let (code, said) = update(&cluster, 0, &["--file", new.to_str().unwrap()]);
+    let (code, printed) = update(&cluster, 0, &["--file", new.to_str().unwrap()]);
     assert!(
-        code == Some(0) && said.contains("all hosts switch to the database"),
-        "{said}"
+        code == Some(0) && printed.contains("all hosts switch to the database"),
+        "{printed}"
     );
     let chosen = digest_of(&new);
     wait_until("every host uses the new database", || {
@@ -136,10 +136,10 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
         (&page, 2, "not in MaxMind's format"),
         (&cut, 2, "not in MaxMind's format"),
     ] {
-        let (code, said) = update(&cluster, 2, &["--file", file.to_str().unwrap()]);
+        let (code, printed) = update(&cluster, 2, &["--file", file.to_str().unwrap()]);
         assert!(
-            code == Some(expected) && said.contains(reason),
-            "{code:?}: {said}"
+            code == Some(expected) && printed.contains(reason),
+            "{code:?}: {printed}"
         );
     }
     assert!(all_use(&cluster, 1, &chosen), "{:?}", in_use(&cluster, 1));
@@ -154,12 +154,12 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
     });
 
     // A refused database can be confirmed.
-    let (code, said) = update(
+    let (code, printed) = update(
         &cluster,
         2,
         &["--confirm", "--file", poisoned.to_str().unwrap()],
     );
-    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(code, Some(0), "{printed}");
     wait_until("every host uses the confirmed database", || {
         all_use(&cluster, 0, &digest_of(&poisoned))
     });
@@ -175,7 +175,7 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
 fn publish(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let (sender, asked) = channel();
+    let (sender, requests) = channel();
     std::thread::spawn(move || {
         for (count, stream) in listener.incoming().enumerate() {
             let mut stream = stream.unwrap();
@@ -197,7 +197,7 @@ fn publish(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
             stream.write_all(&[head.as_bytes(), body].concat()).unwrap();
         }
     });
-    (address, asked)
+    (address, requests)
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn the_newest_published_geoip_database_is_downloaded() {
     let folder = Scratch::new("geo-fetch");
     let installed = database(folder.path(), 10, 0, 0);
     let published = database(folder.path(), 40, 9, 1);
-    let (address, asked) = publish(std::fs::read(&published).unwrap());
+    let (address, requests) = publish(std::fs::read(&published).unwrap());
     let mut cluster = Cluster::make(1);
     let section = format!(
         "\n[geo]\ndatabase = {:?}\nurl = \"http://{address}/{{month}}.mmdb\"\n",
@@ -214,24 +214,24 @@ fn the_newest_published_geoip_database_is_downloaded() {
     cluster.configure(0, |text| text + &section);
     cluster.restart(0);
     cluster.wait_until_whole();
-    let (code, said) = update(&cluster, 0, &[]);
+    let (code, printed) = update(&cluster, 0, &[]);
     assert!(
-        code == Some(3) && said.contains("add it to outside.allow"),
-        "{said}"
+        code == Some(3) && printed.contains("add it to outside.allow"),
+        "{printed}"
     );
     cluster.term(0);
     cluster.configure(0, |text| text + "\n[outside]\nallow = [\"127.0.0.1\"]\n");
     cluster.restart(0);
     cluster.wait_until_whole();
-    let (code, said) = update(&cluster, 0, &[]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = update(&cluster, 0, &[]);
+    assert_eq!(code, Some(0), "{printed}");
     wait_until("the host uses the downloaded database", || {
         all_use(&cluster, 0, &digest_of(&published))
     });
-    let asked: Vec<String> = asked.try_iter().collect();
+    let requests: Vec<String> = requests.try_iter().collect();
     assert!(
-        asked.len() == 2 && asked[1] < asked[0],
-        "first this month's file, then the last month's: {asked:?}"
+        requests.len() == 2 && requests[1] < requests[0],
+        "first this month's file, then the last month's: {requests:?}"
     );
 }
 

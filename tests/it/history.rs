@@ -40,7 +40,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     wait_until("a chapter is sealed", || {
         cluster.log(0).contains("chapter sealed")
     });
-    let then = cluster.state(0).unwrap().applied;
+    let past_index = cluster.state(0).unwrap().applied;
     let before = shown(&cluster, None);
 
     for number in 100..199 {
@@ -60,7 +60,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     let now = shown(&cluster, None);
     assert_ne!(now, before);
     assert_eq!(
-        shown(&cluster, Some(then)),
+        shown(&cluster, Some(past_index)),
         before,
         "the past state is as it was shown"
     );
@@ -73,7 +73,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     cluster.wait_until_whole();
     assert_eq!(shown(&cluster, None), now, "the rebuilt state is equal");
     assert_eq!(
-        shown(&cluster, Some(then)),
+        shown(&cluster, Some(past_index)),
         before,
         "and so is the past state"
     );
@@ -85,7 +85,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     assert_eq!(folded["state_hash"], state.hash.as_str());
     let diff = json_of(
         data,
-        &["diff", "--from", &then.to_string(), "--until", &until],
+        &["diff", "--from", &past_index.to_string(), "--until", &until],
     );
     let blocks = &diff["changes"]["blocks"];
     assert_eq!(
@@ -106,7 +106,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
 /// Checks that a search finds each entry once, in both orders, across chapters and log.
 fn explore(cluster: &Cluster) {
     let mut seen = [Vec::new(), Vec::new()];
-    for (seen, (sort, place)) in seen
+    for (seen, (sort, bound)) in seen
         .iter_mut()
         .zip([("-index", "until"), ("index", "since")])
     {
@@ -118,7 +118,7 @@ fn explore(cluster: &Cluster) {
         while let Some(from) = next {
             let page = ask(
                 cluster,
-                &format!("/log?kind=AddressBlocked&per=30&sort={sort}&{place}={from}"),
+                &format!("/log?kind=AddressBlocked&per=30&sort={sort}&{bound}={from}"),
             );
             let items = page["items"].as_array().unwrap();
             seen.extend(items.iter().map(|entry| entry["index"].as_u64().unwrap()));
@@ -182,10 +182,10 @@ fn ask(cluster: &Cluster, path: &str) -> Value {
     body
 }
 
-fn json_of(data: &Path, words: &[&str]) -> Value {
+fn json_of(data: &Path, arguments: &[&str]) -> Value {
     let mut command = Command::new(binary());
     let output = command
-        .args(words)
+        .args(arguments)
         .args(["--format", "json", "--data"])
         .arg(data)
         .output()

@@ -67,8 +67,8 @@ fn an_exempt_hostname_keeps_its_addresses_without_a_name_server() {
     }
     let blocked = cluster.palisade(0, &["block", ADDRESSES[0], "--for", "1h"]);
     assert!(blocked.status.success(), "{blocked:?}");
-    let said = explained(&cluster, ADDRESSES[0]);
-    let sentence = said["sentence"].as_str().unwrap();
+    let explanation = explained(&cluster, ADDRESSES[0]);
+    let sentence = explanation["sentence"].as_str().unwrap();
     assert!(
         sentence.starts_with("198.51.100.77 is blocked until"),
         "{sentence}"

@@ -153,8 +153,8 @@ impl Load {
     }
 
     /// Waits until this many more writes are acknowledged.
-    fn wait_for_more(&self, more: usize) {
-        let wanted = self.count() + more;
+    fn wait_for_more(&self, additional: usize) {
+        let wanted = self.count() + additional;
         wait_until("writes are acknowledged", || {
             assert!(
                 !self.writers.iter().any(JoinHandle::is_finished),

@@ -46,24 +46,25 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
     if !may_make_namespaces("an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection") {
         return;
     }
-    let asked = std::env::var("PALISADE_LATENCY_RUNS")
+    let requested_runs = std::env::var("PALISADE_LATENCY_RUNS")
         .ok()
         .and_then(|runs| runs.parse().ok());
-    let runs: u8 = asked.unwrap_or(FEW).min(MOST);
+    let runs: u8 = requested_runs.unwrap_or(FEW).min(MOST);
     let cluster = WireCluster::start();
     // With this rule the fourth neighbour would be blocked before its tenth rejection.
     output_of(&mut cluster.palisade(
         DemoNamespace::Host1,
         &["settings", "rule", "distributed-guessing", "off"],
     ));
-    let lost: u8 = std::env::var("PALISADE_LATENCY_LOSS")
+    let loss_percent: u8 = std::env::var("PALISADE_LATENCY_LOSS")
         .ok()
-        .and_then(|lost| lost.parse().ok())
+        .and_then(|loss_percent| loss_percent.parse().ok())
         .unwrap_or(0);
-    if lost > 0 {
+    if loss_percent > 0 {
         for place in DemoNamespace::HOSTS {
-            let which = format!("ip saddr 10.77.0.11-10.77.0.13 numgen random mod 100 < {lost}");
-            drop_packets(&cluster, place, &[Hook::Input], &which);
+            let packet_match =
+                format!("ip saddr 10.77.0.11-10.77.0.13 numgen random mod 100 < {loss_percent}");
+            drop_packets(&cluster, place, &[Hook::Input], &packet_match);
         }
     }
     let mut delays: [Vec<Duration>; 3] = Default::default();
@@ -73,11 +74,11 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
             .network
             .add_addresses(DemoNamespace::Attacker, [attacker])
             .unwrap();
-        for (delay, all) in measure(&cluster, u32::from(run), attacker)
+        for (delay, host_delays) in measure(&cluster, u32::from(run), attacker)
             .into_iter()
             .zip(&mut delays)
         {
-            all.push(delay);
+            host_delays.push(delay);
         }
     }
     for (place, delays) in DemoNamespace::HOSTS.into_iter().zip(delays) {
@@ -93,7 +94,7 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
             .collect();
         println!(
             "{}",
-            json!({ "host": host, "lost_percent": lost, "ms": millis })
+            json!({ "host": host, "lost_percent": loss_percent, "ms": millis })
         );
     }
 }
@@ -144,9 +145,9 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
     let [second, third] = sinks.map(|sink| sink.join().unwrap());
     registrar.close();
     let first = registrar.arrived().unwrap();
-    let tip = tenth_rejection(registrar).unwrap();
+    let trigger_time = tenth_rejection(registrar).unwrap();
     let delay = |host: usize, arrived: &Arrived| {
-        let drop = first_drop_after(&sent[host], arrived, tip);
+        let drop = first_drop_after(&sent[host], arrived, trigger_time);
         drop.unwrap_or_else(|| panic!("host{} never dropped {attacker}", host + 1))
             .delay
     };

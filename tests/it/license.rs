@@ -36,14 +36,14 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     fixture.update(&[KEY], 1, "the licence server has no licence D14D7D0E");
 
     let first = fixture.issue("ours", KEY, "3", "2200-01-01");
-    let said = fixture.update(
+    let printed = fixture.update(
         &["d14d7d0e"],
         0,
         "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC",
     );
     assert!(
-        said.starts_with("* Applying license on host1 ...\n* Reloading license on host"),
-        "{said}"
+        printed.starts_with("* Applying license on host1 ...\n* Reloading license on host"),
+        "{printed}"
     );
     let renewed = fixture.issue("ours", KEY, "4", "2201-01-01");
     fixture.update(&[], 0, "host limit 4, expires 2201-01-01");
@@ -90,10 +90,10 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
         0,
         "warning: the cluster has 2 hosts and the host limit is 1",
     );
-    let (code, said) = fixture.join();
+    let (code, printed) = fixture.join();
     assert!(
-        code == 3 && said.contains("host limit of 1 is reached"),
-        "{code}: {said}"
+        code == 3 && printed.contains("host limit of 1 is reached"),
+        "{code}: {printed}"
     );
     fixture.cluster.wait_for_leader(1);
     assert!(
@@ -132,10 +132,10 @@ fn a_server_on_this_machine_needs_an_entry_in_outside_allow() {
     });
     cluster.restart(0);
     cluster.wait_until_whole();
-    let (code, said) = outcome(cluster.palisade(0, &["update-license", KEY]));
+    let (code, printed) = outcome(cluster.palisade(0, &["update-license", KEY]));
     assert!(
-        code == 1 && said.contains("127.0.0.1 is this machine"),
-        "{code}: {said}"
+        code == 1 && printed.contains("127.0.0.1 is this machine"),
+        "{code}: {printed}"
     );
 }
 
@@ -151,10 +151,10 @@ impl LicenseFixture {
         let mut cluster = Cluster::make(2);
         let folder = Scratch::new("license");
         let server = serve(folder.path().join("licenses"));
-        let more = format!(
+        let section = format!(
             "\n[license]\nurl = \"http://{server}/\"\n[outside]\nallow = [\"127.0.0.1\"]\n"
         );
-        cluster.configure(0, |text| text + &more);
+        cluster.configure(0, |text| text + &section);
         for host in 0..2 {
             cluster.restart(host);
         }
@@ -192,13 +192,13 @@ impl LicenseFixture {
 
     /// Checks an update, and that a new block then reaches the other host.
     #[track_caller]
-    fn update(&mut self, words: &[&str], expected: i32, line: &str) -> String {
-        let (code, said) = self.run(&[&["update-license"], words].concat());
+    fn update(&mut self, arguments: &[&str], expected: i32, line: &str) -> String {
+        let (code, printed) = self.run(&[&["update-license"], arguments].concat());
         // An attempt whose answer was lost in an election may have applied it.
         let repeated = line.replace("is in force", "is up to date");
         assert!(
-            code == expected && (said.contains(line) || said.contains(&repeated)),
-            "{code}: {said}"
+            code == expected && (printed.contains(line) || printed.contains(&repeated)),
+            "{code}: {printed}"
         );
         self.blocked += 1;
         let body = block_body(self.blocked);
@@ -220,11 +220,11 @@ impl LicenseFixture {
                 .body["total"]
                 == self.blocked
         });
-        said
+        printed
     }
 
-    fn run(&self, words: &[&str]) -> (i32, String) {
-        settled(|| self.cluster.palisade(0, words))
+    fn run(&self, arguments: &[&str]) -> (i32, String) {
+        settled(|| self.cluster.palisade(0, arguments))
     }
 
     fn join(&mut self) -> (i32, String) {
@@ -242,13 +242,13 @@ fn settled(mut run: impl FnMut() -> Output) -> (i32, String) {
     let mut last = (0, String::new());
     wait_until("the cluster answers", || {
         last = outcome(run());
-        let passing = [
+        let transient_errors = [
             "503 ",
             "no confirmation came",
             "has not shown a version",
             "try again",
         ];
-        last.0 == 0 || (last.0 != 4 && !passing.iter().any(|text| last.1.contains(text)))
+        last.0 == 0 || (last.0 != 4 && !transient_errors.iter().any(|text| last.1.contains(text)))
     });
     last
 }
@@ -275,7 +275,8 @@ fn serve(folder: PathBuf) -> SocketAddr {
             let lines = BufReader::new(&stream).lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
             if let Some(answer) = answer(&folder, &head) {
-                let _sent = stream.write_all(answer.as_bytes());
+                // The client may have hung up.
+                let _ = stream.write_all(answer.as_bytes());
             }
         }
     });

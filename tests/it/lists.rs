@@ -27,8 +27,8 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
 
     let lasting = "198.51.100.0/24";
     let short = "203.0.113.0/24";
-    let said = run(&["deny", lasting, "2001:db8:bad::/48", "--note", "noisy"]);
-    assert!(said.contains("is dropped on every host"), "{said}");
+    let printed = run(&["deny", lasting, "2001:db8:bad::/48", "--note", "noisy"]);
+    assert!(printed.contains("is dropped on every host"), "{printed}");
     run(&["deny", short, "--for", "1h"]);
     wait_until("every kernel holds both", || {
         holds(lasting) == [true; 3] && holds(short) == [true; 3]
@@ -65,31 +65,31 @@ fn importing_an_invalid_list_is_refused_with_bounded_memory() {
         let file = folder.path().join("list.txt");
         std::fs::write(&file, text).unwrap();
         let done = cluster.palisade(0, &["deny", "import", file.to_str().unwrap()]);
-        let said = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
-        (done.status.code().unwrap(), said)
+        let printed = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
+        (done.status.code().unwrap(), printed)
     };
     let before = cluster.peak_memory(0);
-    let (code, said) = import(&vec![b'1'; 31 << 20]);
+    let (code, printed) = import(&vec![b'1'; 31 << 20]);
     assert!(
-        code == 1 && said.contains("the file has no IP address"),
-        "{said}"
+        code == 1 && printed.contains("the file has no IP address"),
+        "{printed}"
     );
-    let (code, said) = import("0.0.0.0/0\n::/0\n".repeat(500_001).as_bytes());
+    let (code, printed) = import("0.0.0.0/0\n::/0\n".repeat(500_001).as_bytes());
     assert!(
-        code != 0 && said.contains("more than 1000000 lines"),
-        "{said}"
+        code != 0 && printed.contains("more than 1000000 lines"),
+        "{printed}"
     );
     let million = (0..1_000_000_u32).map(|number| Ipv4Addr::from_bits(0x1400_0000 + number));
     let million: String = million.map(|address| format!("{address}\n")).collect();
-    let (code, said) = import(million.as_bytes());
+    let (code, printed) = import(million.as_bytes());
     assert!(
-        code != 0 && said.contains("more than 262144 networks"),
-        "{said}"
+        code != 0 && printed.contains("more than 262144 networks"),
+        "{printed}"
     );
-    let (code, said) = import(b"0.0.0.0/0\n10.0.0.0/7\n::/0\n");
+    let (code, printed) = import(b"0.0.0.0/0\n10.0.0.0/7\n::/0\n");
     assert!(
-        code == 1 && said.contains("0 added") && said.contains("3 left out"),
-        "{said}"
+        code == 1 && printed.contains("0 added") && printed.contains("3 left out"),
+        "{printed}"
     );
     let growth = cluster.peak_memory(0).saturating_sub(before);
     assert!(growth < MOST_GROWTH, "{growth} bytes more");
@@ -111,8 +111,8 @@ fn a_long_list_reaches_every_kernel_and_is_exported_unchanged() {
         .collect();
     let file = folder.path().join("list.txt");
     std::fs::write(&file, &text).unwrap();
-    let import = |more: &[&str]| {
-        let words = [&["deny", "import", file.to_str().unwrap()], more].concat();
+    let import = |options: &[&str]| {
+        let words = [&["deny", "import", file.to_str().unwrap()], options].concat();
         output_of(&mut cluster.palisade(DemoNamespace::Host1, &words))
     };
     assert!(import(&["--dry-run"]).contains("20000 would be added"));

@@ -63,8 +63,8 @@ fn a_stranger_gets_nothing_but_refusals() {
 }
 
 fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Command)) {
-    let named = std::env::var_os("PALISADE_SCHEMATHESIS").map(PathBuf::from);
-    let program = named.unwrap_or_else(|| PathBuf::from(PROGRAM));
+    let configured = std::env::var_os("PALISADE_SCHEMATHESIS").map(PathBuf::from);
+    let program = configured.unwrap_or_else(|| PathBuf::from(PROGRAM));
     if !program.exists() {
         return not_run(test, format!("Schemathesis is not installed at {PROGRAM}"));
     }
@@ -87,13 +87,13 @@ fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Comm
     command.args(["--suppress-health-check", "filter_too_much"]);
     add_options(&cluster, &mut command);
     let output = command.current_dir(folder.path()).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
+    let printed = String::from_utf8_lossy(&output.stdout);
     assert!(
         output.status.success(),
-        "{said}{}",
+        "{printed}{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let summary = said
+    let summary = printed
         .lines()
         .filter(|line| line.contains(" generated") || line.contains("Tested:"));
     println!(

@@ -50,18 +50,18 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
         output_of(&mut command);
         fs::read_to_string(path("asked")).unwrap()
     };
-    let asked = install();
+    let calls = install();
     assert!(
-        asked.starts_with("101 install ") && asked.ends_with(" example\n"),
-        "{asked}"
+        calls.starts_with("101 install ") && calls.ends_with(" example\n"),
+        "{calls}"
     );
     assert!(
         !path("policy").exists(),
         "the policy is removed after the installation"
     );
     program(&path("policy"), "exit 104");
-    let asked = install();
-    assert!(asked.lines().last().unwrap().starts_with("104 "), "{asked}");
+    let calls = install();
+    assert!(calls.lines().last().unwrap().starts_with("104 "), "{calls}");
     assert!(path("policy").exists(), "an existing policy is kept");
 }
 
@@ -87,10 +87,10 @@ fn a_package_that_apt_removes_for_another_is_installed_again() {
         .args(["emulator", "tools"])
         .env("PATH", programs)
         .env("POLICY_RC_D", path("policy"));
-    let said = output_of(command.current_dir(folder.path()));
+    let printed = output_of(command.current_dir(folder.path()));
     assert!(
-        said.contains("with apt: emulator\n") && said.contains("with apt: tools"),
-        "{said}"
+        printed.contains("with apt: emulator\n") && printed.contains("with apt: tools"),
+        "{printed}"
     );
     assert!(path("has-emulator").exists() && path("has-tools").exists());
 }

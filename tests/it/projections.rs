@@ -135,14 +135,14 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     );
     assert!(cluster.palisade(0, &["cluster", "status"]).status.success());
     let rebuilt = cluster.palisade(0, &["projections", "rebuild"]);
-    let said = String::from_utf8_lossy(&rebuilt.stderr).into_owned();
+    let errors = String::from_utf8_lossy(&rebuilt.stderr).into_owned();
     assert_eq!(rebuilt.status.code(), Some(1), "{rebuilt:?}");
     let named: Vec<String> = items(&cluster)
         .iter()
         .map(|item| format!("{}@{}", item["name"].as_str().unwrap(), item["version"]))
         .collect();
     let diverged = format!("DIVERGED: {} differed from the log", named.join(", "));
-    assert!(said.contains(&diverged), "{said}");
+    assert!(errors.contains(&diverged), "{errors}");
     assert!(cluster.log(0).contains("DIVERGED"), "the host logs it, too");
     let status = cluster.palisade(0, &["cluster", "status"]);
     assert_eq!(status.status.code(), Some(1), "{status:?}");
@@ -171,11 +171,11 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
 
 /// Saves a checkpoint in which this address was released, which is not in the log.
 fn forge(data: &Path, source: IpAddr) {
-    let (_, at) = Checkpoints::open(data);
-    assert_eq!(at.applied().get(), 0, "there is a checkpoint already");
+    let (_, restored) = Checkpoints::open(data);
+    assert_eq!(restored.applied().get(), 0, "there is a checkpoint already");
     let log = log_format::verify::LogView::open(&log_format::disk::StdDisk, data).unwrap();
     let commit = log.hard_state().commit;
-    let mut folded = at;
+    let mut folded = restored;
     for entry in log
         .entries(log_format::ids::LogIndex::new(1))
         .map(Result::unwrap)
@@ -186,7 +186,7 @@ fn forge(data: &Path, source: IpAddr) {
             folded.fold(entry.index, &envelope);
         }
     }
-    let right = folded.progress();
+    let correct_progress = folded.progress();
     let event = Event::Denylist(DenylistEvent::AddressReleased(AddressReleased {
         source,
         cause: ReleaseCause::Expired,
@@ -209,17 +209,17 @@ fn forge(data: &Path, source: IpAddr) {
     let index = folded.applied();
     folded.model.evolve(index, &envelope);
     folded.views.evolve(index, &envelope);
-    assert_ne!(folded.progress(), right);
+    assert_ne!(folded.progress(), correct_progress);
     let (mut checkpoints, _) = Checkpoints::open(data);
     checkpoints.save(&folded).unwrap();
 }
 
-fn replay(data: &Path, words: &[&str]) -> Output {
+fn replay(data: &Path, arguments: &[&str]) -> Output {
     Command::new(binary())
         .arg("replay")
         .arg("--data")
         .arg(data)
-        .args(words)
+        .args(arguments)
         .output()
         .unwrap()
 }

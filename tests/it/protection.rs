@@ -23,10 +23,10 @@ fn an_idle_firewall_thread_uses_little_processor_time() {
     wait_until("the host has run for a while", || {
         cluster.ticks_of(0, "firewall").1 > 500
     });
-    let (used, passed) = cluster.ticks_of(0, "firewall");
+    let (used, elapsed) = cluster.ticks_of(0, "firewall");
     assert!(
-        used * 10 < passed,
-        "the firewall thread used {used} of {passed} ticks"
+        used * 10 < elapsed,
+        "the firewall thread used {used} of {elapsed} ticks"
     );
 }
 
@@ -71,14 +71,17 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
             .unwrap();
         String::from_utf8([done.stdout, done.stderr].concat()).unwrap()
     };
-    let said = run(&[
+    let printed = run(&[
         "geo",
         "update",
         "--confirm",
         "--file",
         file.to_str().unwrap(),
     ]);
-    assert!(said.contains("all hosts switch to the database"), "{said}");
+    assert!(
+        printed.contains("all hosts switch to the database"),
+        "{printed}"
+    );
     let refusal = "would lock out your own address 127.0.0.1 (DE)";
     // Until the new database is in use, an installed one may give other countries.
     let digest = digest_of(&file);
@@ -148,11 +151,11 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacker.to_string()]));
     wait_until("every kernel drops it", || holds() == [true; 3]);
 
-    let said = output_of(&mut cluster.palisade(
+    let printed = output_of(&mut cluster.palisade(
         DemoNamespace::Host2,
         &["panic-open", "--note", "phones are silent"],
     ));
-    assert!(said.contains("drops nothing any more"), "{said}");
+    assert!(printed.contains("drops nothing any more"), "{printed}");
     assert!(
         !cluster.rules(DemoNamespace::Host2).contains("palisade"),
         "the table is gone at once"
@@ -219,8 +222,8 @@ fn socket_in(cluster: &WireCluster, place: DemoNamespace, port: u16) -> UdpSocke
 }
 
 /// Sends an attack tool's request to the SIP port of a host.
-fn scan(sender: &UdpSocket, place: DemoNamespace) {
-    let victim = place.ipv4().unwrap();
+fn scan(sender: &UdpSocket, host: DemoNamespace) {
+    let victim = host.ipv4().unwrap();
     let from =
         "f: <sip:1@x>;tag=1\r\nt: <sip:1@x>\r\ni: a@x\r\nCSeq: 1 OPTIONS\r\nMax-Forwards: 70\r\n";
     let via = "v: SIP/2.0/UDP x;branch=z9hG4bK1\r\nUser-Agent: friendly-scanner\r\nl: 0\r\n\r\n";
@@ -232,18 +235,18 @@ fn scan(sender: &UdpSocket, place: DemoNamespace) {
 fn assert_dropped(
     cluster: &WireCluster,
     sender: &UdpSocket,
-    place: DemoNamespace,
+    host: DemoNamespace,
     port: &UdpSocket,
 ) {
     while port.recv(&mut [0; 2_048]).is_ok() {}
-    let before = cluster.dropped(place);
+    let before = cluster.dropped(host);
     wait_until("the host drops the attacker's packets", || {
-        scan(sender, place);
-        before < cluster.dropped(place)
+        scan(sender, host);
+        before < cluster.dropped(host)
     });
     assert!(
         port.recv(&mut [0; 2_048]).is_err(),
-        "{place} let a packet through"
+        "{host} let a packet through"
     );
 }
 
@@ -268,11 +271,11 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     });
     assert_dropped(&cluster, &attacker, DemoNamespace::Host2, &ports[1]);
 
-    let said = output_of(&mut cluster.palisade(
+    let printed = output_of(&mut cluster.palisade(
         DemoNamespace::Host1,
         &["host", "exclude", "host2", "--note", "another firewall"],
     ));
-    assert!(said.contains("drops nothing any more"), "{said}");
+    assert!(printed.contains("drops nothing any more"), "{printed}");
     let gets_through = |sender: &UdpSocket| {
         wait_until("the attacker gets through on the excluded host", || {
             scan(sender, DemoNamespace::Host2);
@@ -291,8 +294,8 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     gets_through(&scanner);
 
     cluster.reboot(DemoNamespace::Host2, |configuration| configuration);
-    let is_excluded = |asked| {
-        let status = cluster.status(asked);
+    let is_excluded = |observer| {
+        let status = cluster.status(observer);
         let host = &status["hosts"][1];
         let reason = host["firewall"]["reason"].as_str().unwrap_or_default();
         !status["leader"].is_null()

@@ -31,17 +31,17 @@ pub(crate) fn run(lines: &[&str]) {
             .spawn()
             .unwrap()
     };
-    let started: Vec<Child> = lines.iter().map(start).collect();
-    let ended: Vec<_> = started
+    let children: Vec<Child> = lines.iter().map(start).collect();
+    let outputs: Vec<_> = children
         .into_iter()
         .map(|child| child.wait_with_output().unwrap())
         .collect();
-    for (line, ended) in lines.iter().zip(ended) {
-        let said = [ended.stdout, ended.stderr].concat();
+    for (line, outputs) in lines.iter().zip(outputs) {
+        let printed = [outputs.stdout, outputs.stderr].concat();
         assert!(
-            ended.status.success(),
+            outputs.status.success(),
             "{line}:\n{}",
-            String::from_utf8_lossy(&said)
+            String::from_utf8_lossy(&printed)
         );
     }
 }

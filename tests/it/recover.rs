@@ -40,7 +40,7 @@ fn with_sealed_chapters(hosts: usize) -> Cluster {
 fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     let mut cluster = with_sealed_chapters(3);
     cluster.wait_for_one_state();
-    let known = blocks(&cluster);
+    let block_count = blocks(&cluster);
     let old_id = cluster.status(0).unwrap()["cluster_id"]
         .as_str()
         .unwrap()
@@ -56,34 +56,41 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
         "{running:?}"
     );
     cluster.kill9(0);
-    let unordered = recover(&cluster, &[]);
-    assert_eq!(unordered.status.code(), Some(2), "{unordered:?}");
+    let without_options = recover(&cluster, &[]);
+    assert_eq!(
+        without_options.status.code(),
+        Some(2),
+        "{without_options:?}"
+    );
     let unneeded = recover(&cluster, &["--accept-tail-loss"]);
     assert_eq!(unneeded.status.code(), Some(3), "{unneeded:?}");
     assert!(text(&unneeded.stderr).contains("one of 3"), "{unneeded:?}");
     // A new cluster needs a configuration. Without one, the log must not be truncated either.
     let data = cluster.data(0);
-    let orders = ["--accept-tail-loss", "--force-new-cluster"];
-    let half = Command::new(binary())
+    let both_options = ["--accept-tail-loss", "--force-new-cluster"];
+    let without_config = Command::new(binary())
         .args(["recover", "--data"])
         .arg(data)
-        .args(orders)
+        .args(both_options)
         .output()
         .unwrap();
-    assert_eq!(half.status.code(), Some(2), "{half:?}");
-    assert!(text(&half.stderr).contains("use --config FILE"), "{half:?}");
-    // Both options together, as after an attempt that only truncated the log.
-    let forced = recover(&cluster, &orders);
-    assert!(forced.status.success(), "{forced:?}");
-    let said = text(&forced.stdout);
-    assert!(said.contains("nothing was cut off"), "{said}");
+    assert_eq!(without_config.status.code(), Some(2), "{without_config:?}");
     assert!(
-        said.contains(&format!("cluster {old_id} continues as cluster")),
-        "{said}"
+        text(&without_config.stderr).contains("use --config FILE"),
+        "{without_config:?}"
+    );
+    // Both options together, as after an attempt that only truncated the log.
+    let forced = recover(&cluster, &both_options);
+    assert!(forced.status.success(), "{forced:?}");
+    let output = text(&forced.stdout);
+    assert!(output.contains("nothing was cut off"), "{output}");
+    assert!(
+        output.contains(&format!("cluster {old_id} continues as cluster")),
+        "{output}"
     );
     assert!(
-        said.contains("removed: host 2;") && said.contains("removed: host 3;"),
-        "{said}"
+        output.contains("removed: host 2;") && output.contains("removed: host 3;"),
+        "{output}"
     );
 
     // The rewritten configuration names another data directory.
@@ -93,7 +100,7 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     wait_until("the host leads its own cluster", || {
         cluster.leader(0) == Some(0)
     });
-    assert_eq!(blocks(&cluster), known);
+    assert_eq!(blocks(&cluster), block_count);
     let chapters = cluster.sealed_chapters(0);
     wait_until("the new cluster seals a chapter", || {
         block(&cluster, 0);
@@ -184,7 +191,7 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     for _ in 0..20 {
         block(&cluster, 0);
     }
-    let kept = blocks(&cluster);
+    let blocks_before = blocks(&cluster);
     assert!(cluster.term(0).success());
     let sound = recover(&cluster, &["--accept-tail-loss"]);
     assert_eq!(sound.status.code(), Some(3), "{sound:?}");
@@ -197,8 +204,11 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     assert!(text(&cut.stdout).contains("lost: entries "), "{cut:?}");
     cluster.restart(0);
     wait_until("the host leads again", || cluster.leader(0) == Some(0));
-    let left = blocks(&cluster);
-    assert!(left < kept && left > 0, "{left} of {kept} blocks");
+    let blocks_after = blocks(&cluster);
+    assert!(
+        blocks_after < blocks_before && blocks_after > 0,
+        "{blocks_after} of {blocks_before} blocks"
+    );
     block(&cluster, 0);
     assert!(cluster.term(0).success());
     let dumped = cluster.log_command(0, &["dump"]);
@@ -242,8 +252,8 @@ fn check_the_past(cluster: &mut Cluster, old_id: &str) {
     );
 }
 
-fn recover(cluster: &Cluster, words: &[&str]) -> Output {
-    cluster.palisade(0, &[&["recover"], words].concat())
+fn recover(cluster: &Cluster, arguments: &[&str]) -> Output {
+    cluster.palisade(0, &[&["recover"], arguments].concat())
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -282,9 +292,9 @@ fn flip_the_last_block(data: &Path) {
     let file: PathBuf = data.join("wal/0000000000000001.wal");
     let mut bytes = fs::read(&file).unwrap();
     let note = b"before and after";
-    let places: Vec<usize> = (0..bytes.len() - note.len())
+    let offsets: Vec<usize> = (0..bytes.len() - note.len())
         .filter(|at| bytes[*at..].starts_with(note))
         .collect();
-    bytes[places[places.len() - 4]] ^= 0x10;
+    bytes[offsets[offsets.len() - 4]] ^= 0x10;
     fs::write(&file, bytes).unwrap();
 }

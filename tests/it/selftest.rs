@@ -39,9 +39,9 @@ impl Systems {
             DemoNamespace::Office,
             DemoNamespace::Attacker,
         ]
-        .map(|place| {
+        .map(|namespace| {
             let stop = Arc::clone(&stop);
-            thread_in(network, place, move || answer(&stop))
+            thread_in(network, namespace, move || answer(&stop))
         });
         Self {
             stop,
@@ -81,12 +81,12 @@ fn answer(stop: &AtomicBool) {
 /// Turns the office into a guest on a bridge of host 1, and the attacker's namespace into a routed
 /// guest.
 fn connect_guests(network: &Namespaces) {
-    let ip = |place: DemoNamespace, words: &str| {
+    let ip = |place: DemoNamespace, arguments: &str| {
         let namespace = network.name(place);
         output_of(
             Command::new("ip")
                 .args(["-n", &namespace])
-                .args(words.split(' ')),
+                .args(arguments.split(' ')),
         );
     };
     for (place, device) in [
@@ -157,10 +157,14 @@ fn ended(
     )
 }
 
-fn selftest(cluster: &WireCluster, place: DemoNamespace, words: &[&str]) -> (Option<i32>, String) {
+fn selftest(
+    cluster: &WireCluster,
+    namespace: DemoNamespace,
+    arguments: &[&str],
+) -> (Option<i32>, String) {
     ended(
         cluster
-            .palisade(place, &[&["selftest"], words].concat())
+            .palisade(namespace, &[&["selftest"], arguments].concat())
             .output()
             .unwrap(),
     )
@@ -178,19 +182,19 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         return;
     }
     let (mut cluster, _systems) = start();
-    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
+    let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(
-        code == Some(0) && SYSTEMS.iter().all(|system| says(&said, system, "passed")),
-        "{code:?} {said}"
+        code == Some(0) && SYSTEMS.iter().all(|system| says(&output, system, "passed")),
+        "{code:?} {output}"
     );
-    let (code, said) = selftest(
+    let (code, output) = selftest(
         &cluster,
         DemoNamespace::Host2,
         &["host1", "--format", "json"],
     );
     assert!(
-        code == Some(0) && said.matches("\"outcome\":\"passed\"").count() == 3,
-        "{code:?} {said}"
+        code == Some(0) && output.matches("\"outcome\":\"passed\"").count() == 3,
+        "{code:?} {output}"
     );
     wait_until("another host shows the result", || {
         let status = ended(
@@ -220,30 +224,30 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     let watches =
         || cluster.status(DemoNamespace::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
     wait_until("the host is excluded", watches);
-    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
+    let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
     let is_explained = |system| {
         says(
-            &said,
+            &output,
             system,
             "excluded this host from protection (repairs)",
         )
     };
     assert!(
         code == Some(1) && SYSTEMS.into_iter().all(is_explained),
-        "{said}"
+        "{output}"
     );
     output_of(&mut cluster.palisade(DemoNamespace::Host2, &["host", "include", "host1"]));
     wait_until("the host blocks again", || cluster.is_whole());
 
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "mode", "watch"]));
     wait_until("the host only watches", watches);
-    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
+    let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(
         code == Some(1)
             && SYSTEMS
                 .iter()
-                .all(|system| says(&said, system, "NOT protected")),
-        "{said}"
+                .all(|system| says(&output, system, "NOT protected")),
+        "{output}"
     );
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "mode", "block"]));
     wait_until("the hosts block again", || cluster.is_whole());
@@ -271,13 +275,13 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         .stderr(Stdio::null())
         .spawn();
     let _flushing = KilledOnDrop(shell.unwrap());
-    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
+    let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(
         code == Some(1)
             && SYSTEMS
                 .iter()
-                .all(|system| says(&said, system, "NOT protected")),
-        "{said}"
+                .all(|system| says(&output, system, "NOT protected")),
+        "{output}"
     );
     drop(_flushing);
 
@@ -290,9 +294,9 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         )
     });
     wait_until("the host is connected again", || cluster.is_whole());
-    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
-    let is_open = says(&said, SYSTEMS[0], "NOT protected") && said.contains("firewall.devices");
-    assert!(code == Some(1) && is_open, "{said}");
+    let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
+    let is_open = says(&output, SYSTEMS[0], "NOT protected") && output.contains("firewall.devices");
+    assert!(code == Some(1) && is_open, "{output}");
 
     deny_new_address(&cluster, "10.77.0.122");
     wait_until("another host says that the block has no effect", || {
@@ -389,15 +393,16 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
         .unwrap();
     route("delete");
 
-    let said = |place, command| ended(cluster.palisade(place, &[command]).output().unwrap()).1;
+    let output_of_command =
+        |place, command| ended(cluster.palisade(place, &[command]).output().unwrap()).1;
     let tls = "TLS is not seen at 10.77.0.20:5061";
     let port = "not seen at 10.77.0.20:5160";
     wait_until("another host names both ports", || {
-        let status = said(DemoNamespace::Host3, "status");
+        let status = output_of_command(DemoNamespace::Host3, "status");
         // Host 2 may have seen the same, and then shares the line.
         says(&status, "- host1", tls) && says(&status, "- host1", port)
     });
-    let doctor = said(DemoNamespace::Host1, "doctor");
+    let doctor = output_of_command(DemoNamespace::Host1, "doctor");
     assert!(
         says(&doctor, "limited  tls", tls) && says(&doctor, "limited  ports", port),
         "{doctor}"
@@ -411,7 +416,7 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
         &["settings", "set", "sip_ports", "5060,5160"],
     ));
     wait_until("the port is watched", || {
-        !said(DemoNamespace::Host1, "status").contains(port)
+        !output_of_command(DemoNamespace::Host1, "status").contains(port)
     });
 }
 
@@ -440,10 +445,10 @@ fn a_killed_self_test_leaves_no_drop_rule() {
         command
     };
     let command = begin();
-    let (code, said) = selftest(&cluster, DemoNamespace::Host2, &["host1"]);
+    let (code, output) = selftest(&cluster, DemoNamespace::Host2, &["host1"]);
     assert!(
-        code == Some(3) && said.contains("is being tested already"),
-        "{code:?} {said}"
+        code == Some(3) && output.contains("is being tested already"),
+        "{code:?} {output}"
     );
     drop(command);
     wait_until("the host ends the test without the command", || !dropped());
@@ -461,9 +466,9 @@ fn a_killed_self_test_leaves_no_drop_rule() {
 #[test]
 fn a_single_host_asks_for_a_second_one_to_test_it() {
     let cluster = Cluster::start(1);
-    let (code, said) = ended(cluster.palisade(0, &["selftest"]));
+    let (code, output) = ended(cluster.palisade(0, &["selftest"]));
     assert!(
-        code == Some(3) && said.contains("palisade cluster token"),
-        "{code:?} {said}"
+        code == Some(3) && output.contains("palisade cluster token"),
+        "{code:?} {output}"
     );
 }

@@ -245,25 +245,25 @@ impl Shell {
         parts.into_iter().map(parse).collect()
     }
 
-    fn check(&self, line: &str, place: &str, format: &str) -> Value {
+    fn check(&self, line: &str, pointer: &str, format: &str) -> Value {
         let mut values = self.values(line, format);
-        let is_list = place
+        let is_list = pointer
             .chars()
             .nth(1)
             .is_none_or(|first| first.is_ascii_digit());
-        let whole = if is_list && format == "jsonl" {
+        let document = if is_list && format == "jsonl" {
             Value::Array(values)
         } else {
             values.remove(0)
         };
-        let is_right = whole
-            .pointer(place)
-            .is_some_and(|found| !found.is_null() && (!place.is_empty() || *found == json!([])));
+        let is_right = document
+            .pointer(pointer)
+            .is_some_and(|found| !found.is_null() && (!pointer.is_empty() || *found == json!([])));
         assert!(
             is_right,
-            "{line} --format {format} has no '{place}': {whole}"
+            "{line} --format {format} has no '{pointer}': {document}"
         );
-        whole
+        document
     }
 }
 
@@ -284,17 +284,17 @@ fn commands_print_their_results_as_json() {
         unused.ip(),
         unused.port()
     );
-    for ((line, place), format) in CHANGES.iter().zip(["json", "jsonl"].into_iter().cycle()) {
+    for ((line, pointer), format) in CHANGES.iter().zip(["json", "jsonl"].into_iter().cycle()) {
         if *line == "mail remove" {
             shell.check(&mail, "/log_index", format);
             shell.check("mail show", "/server/port", format);
         }
-        shell.check(line, place, format);
+        shell.check(line, pointer, format);
     }
     shell.write("audit.jsonl", shell.attempt("audit export", "jsonl").stdout);
-    for (line, place) in QUESTIONS {
-        shell.check(line, place, "json");
-        shell.check(line, place, "jsonl");
+    for (line, pointer) in QUESTIONS {
+        shell.check(line, pointer, "json");
+        shell.check(line, pointer, "jsonl");
     }
     for line in [
         "alerts",
@@ -322,7 +322,7 @@ fn commands_print_their_results_as_json() {
         "{page}"
     );
     secrets_stay_out_of_standard_error(&shell);
-    for (line, code, said) in [
+    for (line, code, message) in [
         ("server show nothing", 3, "nothing"),
         ("host show nothing", 3, "`palisade host list`"),
         ("network show nothing", 3, "`palisade network list`"),
@@ -335,7 +335,7 @@ fn commands_print_their_results_as_json() {
             "{line}"
         );
         assert!(
-            String::from_utf8_lossy(&refused.stderr).contains(said),
+            String::from_utf8_lossy(&refused.stderr).contains(message),
             "{refused:?}"
         );
     }
@@ -383,13 +383,13 @@ fn bash_completes_the_names_of_a_host_and_is_silent_without_an_answer() {
         complete(&shell, &drain) == "host1"
     });
 
-    let mute = TcpListener::bind("127.0.0.1:0").unwrap();
+    let silent_server = TcpListener::bind("127.0.0.1:0").unwrap();
     assert_eq!(
         complete(
             &shell,
             &format!(
                 "server show --server http://{} ''",
-                mute.local_addr().unwrap()
+                silent_server.local_addr().unwrap()
             )
         ),
         ""

@@ -47,8 +47,8 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
         waited = start.elapsed();
         assert!(waited < deadline, "not reached in {deadline:?}: {what}");
         let before = std::mem::replace(&mut spent, time_of_programs());
-        let earned = ((spent - before) * PAUSE_PER_COST).min(LONG_PAUSE);
-        let _over = pause.recv_timeout((waited / 15).clamp(PAUSES.0, longest).max(earned));
+        let cost_pause = ((spent - before) * PAUSE_PER_COST).min(LONG_PAUSE);
+        let _ = pause.recv_timeout((waited / 15).clamp(PAUSES.0, longest).max(cost_pause));
     }
     if deadline / 4 < waited {
         // Unlike `eprintln!`, this is shown even if the test passes.
@@ -84,11 +84,11 @@ pub(crate) fn may_make_namespaces(test: &str) -> bool {
         .find_map(|line| line.strip_prefix("CapEff:"))
         .unwrap();
     let capabilities = u64::from_str_radix(effective.trim(), 16).unwrap();
-    let may = capabilities & NET_ADMIN_AND_SYS_ADMIN == NET_ADMIN_AND_SYS_ADMIN;
-    if !may {
+    let is_allowed = capabilities & NET_ADMIN_AND_SYS_ADMIN == NET_ADMIN_AND_SYS_ADMIN;
+    if !is_allowed {
         not_run(test, "creating network namespaces needs root");
     }
-    may
+    is_allowed
 }
 
 /// A process that is killed when dropped.
@@ -96,8 +96,8 @@ pub(crate) struct KilledOnDrop(pub(crate) Child);
 
 impl Drop for KilledOnDrop {
     fn drop(&mut self) {
-        let _killed = self.0.kill();
-        let _waited = self.0.wait();
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 
@@ -176,9 +176,9 @@ pub(crate) fn thread_in<T: Send + 'static>(
     place: DemoNamespace,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
-    let door = network.handle(place).unwrap();
+    let namespace = network.handle(place).unwrap();
     thread::spawn(move || {
-        door.enter().unwrap();
+        namespace.enter().unwrap();
         work()
     })
 }
@@ -205,6 +205,6 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        let _gone = fs::remove_dir_all(&self.0);
+        let _ = fs::remove_dir_all(&self.0);
     }
 }

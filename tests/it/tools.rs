@@ -63,11 +63,11 @@ pub(crate) struct Kamailio {
 impl Kamailio {
     /// Whether Kamailio is installed; if not, reports that the test was not run.
     pub(crate) fn is_installed(test: &str) -> bool {
-        let found = Path::new(KAMAILIO).exists();
-        if !found {
+        let is_installed = Path::new(KAMAILIO).exists();
+        if !is_installed {
             not_run(test, "kamailio is not installed (apt-get install kamailio)");
         }
-        found
+        is_installed
     }
 
     /// Starts Kamailio on port 5060 of both addresses of the namespace, over UDP and TCP. Waits
@@ -141,10 +141,10 @@ impl Drop for Kamailio {
     fn drop(&mut self) {
         // The child processes exit with the first one after SIGTERM. SIGKILL would leave them
         // running.
-        let _asked = Command::new("/usr/bin/kill")
+        let _ = Command::new("/usr/bin/kill")
             .arg(self.child.id().to_string())
             .status();
-        let _ended = self.child.wait();
+        let _ = self.child.wait();
     }
 }
 
@@ -189,8 +189,8 @@ impl Sipvicious {
     /// folder that `PALISADE_SIPVICIOUS` names. If they are missing, reports that the test was not
     /// run.
     pub(crate) fn find(test: &str) -> Option<Self> {
-        let named = std::env::var_os("PALISADE_SIPVICIOUS").map(PathBuf::from);
-        let mut folders = named
+        let from_variable = std::env::var_os("PALISADE_SIPVICIOUS").map(PathBuf::from);
+        let mut folders = from_variable
             .into_iter()
             .chain([PathBuf::from(VIRTUAL_ENVIRONMENT)]);
         let folder = folders.find(|folder| folder.join("sipvicious_svcrack").exists());

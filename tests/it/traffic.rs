@@ -104,7 +104,7 @@ fn phones_with_expired_nonces_register_again() {
 
 #[test]
 fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
-    for (manner, wrong_password, status) in [
+    for (tool, wrong_password, status) in [
         (Tool::Svcrack, WrongPassword::Challenge, 401),
         (Tool::SvcrackOneNonce, WrongPassword::Challenge, 401),
         (Tool::Fpbx, WrongPassword::Forbid, 403),
@@ -116,12 +116,12 @@ fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
             },
             None,
         );
-        let mut words: Vec<String> = (0..20).map(|number| format!("secret{number}")).collect();
-        words.push(password_of("1001"));
-        let stats = guess_at(registrar.address, manner, words);
-        assert_eq!(stats.ended, Ended::Found, "{manner:?}");
+        let mut passwords: Vec<String> = (0..20).map(|number| format!("secret{number}")).collect();
+        passwords.push(password_of("1001"));
+        let stats = guess_at(registrar.address, tool, passwords);
+        assert_eq!(stats.ended, Ended::Found, "{tool:?}");
         assert_eq!(stats.found, [format!("1001:{}", password_of("1001"))]);
-        assert_eq!((stats.rejected, stats.unanswered), (20, 0), "{manner:?}");
+        assert_eq!((stats.rejected, stats.unanswered), (20, 0), "{tool:?}");
         let counts: Vec<(u64, u16)> = registrar
             .end()
             .1
@@ -134,7 +134,7 @@ fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
         assert_eq!(
             counts,
             (1..=20).map(|count| (count, status)).collect::<Vec<_>>(),
-            "{manner:?}"
+            "{tool:?}"
         );
     }
 }
@@ -142,15 +142,15 @@ fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
 #[test]
 fn a_guesser_without_a_pace_waits_only_for_responses() {
     let registrar = Registrar::start(with_accounts(1), None);
-    let mut words: Vec<String> = (0..500).map(|number| format!("secret{number}")).collect();
-    words.push(password_of("1001"));
+    let mut passwords: Vec<String> = (0..500).map(|number| format!("secret{number}")).collect();
+    passwords.push(password_of("1001"));
     let attack = AttackOptions {
         pace: Duration::ZERO,
         ..attack()
     };
     let options = GuessOptions {
         attack,
-        ..guessing(registrar.address, Tool::Svcrack, words)
+        ..guessing(registrar.address, Tool::Svcrack, passwords)
     };
     let stats = guess::run(&options, &Stop::new()).unwrap();
     assert_eq!(
@@ -330,10 +330,10 @@ fn the_relay_forwards_both_directions_until_stopped() {
         let body = body.clone();
         move || {
             let (mut stream, _) = console.accept().unwrap();
-            let mut asked = String::new();
-            stream.read_to_string(&mut asked).unwrap();
+            let mut request = String::new();
+            stream.read_to_string(&mut request).unwrap();
             stream.write_all(&body).unwrap();
-            asked
+            request
         }
     });
     let mut browser = TcpStream::connect(entrance).unwrap();
@@ -512,18 +512,18 @@ pub(crate) fn attack() -> AttackOptions {
     }
 }
 
-pub(crate) fn guessing(target: SocketAddr, manner: Tool, words: Vec<String>) -> GuessOptions {
+pub(crate) fn guessing(target: SocketAddr, tool: Tool, passwords: Vec<String>) -> GuessOptions {
     GuessOptions {
         attack: attack(),
         target,
         account: "1001".to_owned(),
-        wordlist: Wordlist::List(words),
-        tool: manner,
+        wordlist: Wordlist::List(passwords),
+        tool,
     }
 }
 
-fn guess_at(target: SocketAddr, manner: Tool, words: Vec<String>) -> AttackStats {
-    guess::run(&guessing(target, manner, words), &Stop::new()).unwrap()
+fn guess_at(target: SocketAddr, tool: Tool, passwords: Vec<String>) -> AttackStats {
+    guess::run(&guessing(target, tool, passwords), &Stop::new()).unwrap()
 }
 
 pub(crate) fn free_address() -> SocketAddr {

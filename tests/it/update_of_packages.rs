@@ -48,22 +48,22 @@ impl System {
     }
 
     fn upgrade(&self, timeout_seconds: u32) -> Command {
-        let words = command(timeout_seconds);
-        let mut upgrade = Command::new(&words[0]);
+        let arguments = command(timeout_seconds);
+        let mut upgrade = Command::new(&arguments[0]);
         upgrade
-            .args(&words[1..])
+            .args(&arguments[1..])
             .env("APT_CONFIG", self.0.path().join("apt.conf"))
             .stdin(Stdio::null());
         upgrade
     }
 
     #[track_caller]
-    fn assert_fails(&self, timeout_seconds: u32, code: u8, words: &str) {
-        let ended = self.upgrade(timeout_seconds).output().unwrap();
-        let errors = String::from_utf8_lossy(&ended.stderr);
+    fn assert_fails(&self, timeout_seconds: u32, code: u8, phrase: &str) {
+        let output = self.upgrade(timeout_seconds).output().unwrap();
+        let errors = String::from_utf8_lossy(&output.stderr);
         assert!(
-            ended.status.code() == Some(code.into()) && errors.contains(words),
-            "{ended:?}"
+            output.status.code() == Some(code.into()) && errors.contains(phrase),
+            "{output:?}"
         );
     }
 

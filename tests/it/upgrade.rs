@@ -387,9 +387,9 @@ fn a_data_directory_of_format_20_opens_completely() {
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
     let config = unpack(archive, folder.path());
-    let palisade = |words: &[&str]| {
+    let palisade = |arguments: &[&str]| {
         let output = Command::new(binary())
-            .args(words)
+            .args(arguments)
             .arg("--config")
             .arg(&config)
             .output()
@@ -398,9 +398,9 @@ fn opens_completely(archive: &str, more: &[&str]) {
     };
     // Read before the host runs, because it may erase old attacks.
     let data = folder.path().join("data");
-    let log_of = |word: &str| {
+    let log_of = |subcommand: &str| {
         Command::new(binary())
-            .args(["log", word, "--data"])
+            .args(["log", subcommand, "--data"])
             .arg(&data)
             .output()
             .unwrap()

@@ -76,7 +76,7 @@ impl WebhookServer {
 
     /// Messages of this type about a host.
     fn messages(&self, kind: &str, host: &str) -> Vec<Posted> {
-        let is_it = |posted: &Posted| {
+        let is_match = |posted: &Posted| {
             let body: Value = serde_json::from_str(&posted.body).unwrap();
             body["type"] == kind && body["host"] == host && body["id"] == posted.key
         };
@@ -84,7 +84,7 @@ impl WebhookServer {
             .lock()
             .unwrap()
             .iter()
-            .filter(|posted| is_it(posted))
+            .filter(|posted| is_match(posted))
             .cloned()
             .collect()
     }

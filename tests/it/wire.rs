@@ -83,10 +83,10 @@ fn namespaces_carry_an_attack_and_are_removed_completely() {
         wait_for_link(&network, address);
         let registrar = registrar_at(&network, host, address);
         let source = SocketAddr::new(attacker, 5060);
-        let words = (0..10).map(|number| format!("secret{number}")).collect();
+        let passwords = (0..10).map(|number| format!("secret{number}")).collect();
         let options = GuessOptions {
             attack: AttackOptions { source, ..attack() },
-            ..guessing(registrar.address, Tool::Svcrack, words)
+            ..guessing(registrar.address, Tool::Svcrack, passwords)
         };
         let guesses = thread_in(&network, DemoNamespace::Attacker, move || {
             guess::run(&options, &Stop::new()).unwrap()
@@ -200,7 +200,7 @@ pub(crate) fn start_sinks(network: &Namespaces, stop: &Stop) -> [JoinHandle<Arri
             let mut arrived = None;
             let note = |report: &[Arrived]| {
                 arrived = report.first().cloned();
-                let _first_only = reported.send(());
+                let _ = reported.send(());
             };
             sink::run(listen, &stop, note).unwrap();
             arrived.unwrap()

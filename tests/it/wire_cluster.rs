@@ -192,11 +192,11 @@ impl WireCluster {
     }
 
     /// A `palisade` command with this host's configuration, in its namespace.
-    pub(crate) fn palisade(&self, place: DemoNamespace, words: &[&str]) -> Command {
+    pub(crate) fn palisade(&self, place: DemoNamespace, arguments: &[&str]) -> Command {
         let host = self.host(place);
         let mut command = self.network.run_in(place, binary());
         command
-            .args(words)
+            .args(arguments)
             .arg("--config")
             .arg(&host.provisioned.configuration)
             .stdin(Stdio::null());
@@ -269,8 +269,8 @@ impl WireCluster {
             .iter_mut()
             .find(|host| host.place == place)
             .unwrap();
-        let _ended = host.process.kill();
-        let _waited = host.process.wait();
+        let _ = host.process.kill();
+        let _ = host.process.wait();
     }
 
     /// Starts a host that was killed.
@@ -361,8 +361,8 @@ impl WireCluster {
 impl Drop for WireCluster {
     fn drop(&mut self) {
         for host in &mut self.hosts {
-            let _ended = host.process.kill();
-            let _waited = host.process.wait();
+            let _ = host.process.kill();
+            let _ = host.process.wait();
             if std::thread::panicking() {
                 print_last_lines(&self.folder.path().join(format!("{}.log", host.place)));
             }
@@ -382,8 +382,8 @@ pub(crate) fn dropped_by_rules(rules: &str) -> u64 {
 }
 
 /// The packets that the XDP program has dropped, according to a host's status text.
-pub(crate) fn dropped_early(said: &str) -> u64 {
-    let Some((before, _)) = said.split_once(" packets dropped") else {
+pub(crate) fn dropped_early(status_text: &str) -> u64 {
+    let Some((before, _)) = status_text.split_once(" packets dropped") else {
         return 0;
     };
     before.rsplit(' ').next().unwrap().parse().unwrap()

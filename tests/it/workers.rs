@@ -68,10 +68,10 @@ fn children(parent: u32) -> BTreeMap<String, u32> {
 fn processes(cluster: &WireCluster) -> BTreeMap<String, u32> {
     let host = cluster.process_id(HOST);
     let launcher = children(host)["launcher"];
-    let mut all = children(launcher);
-    all.retain(|role, _| role != "flows");
-    all.extend([("host".to_owned(), host), ("launcher".to_owned(), launcher)]);
-    all
+    let mut by_role = children(launcher);
+    by_role.retain(|role, _| role != "flows");
+    by_role.extend([("host".to_owned(), host), ("launcher".to_owned(), launcher)]);
+    by_role
 }
 
 fn signal(name: &str, process: u32) {
@@ -409,10 +409,10 @@ fn check_planted_panic(cluster: &WireCluster, attacker: IpAddr) {
         cluster.kernel_holds(HOST, attacker)
     });
     let log = cluster.log(HOST);
-    let said: Vec<&str> = log.lines().filter(|line| line.contains("panic")).collect();
+    let panic_lines: Vec<&str> = log.lines().filter(|line| line.contains("panic")).collect();
     assert!(
-        matches!(said[..], [line] if line.contains("sip/src/") && line.contains("planted")),
-        "{said:?}"
+        matches!(panic_lines[..], [line] if line.contains("sip/src/") && line.contains("planted")),
+        "{panic_lines:?}"
     );
 }
 
@@ -525,18 +525,18 @@ fn a_filter_that_the_kernel_refuses_is_an_alert_until_it_fits() {
         return crate::support::not_run(TEST, "it needs Linux 6.8");
     }
     let cluster = WireCluster::start_on(network, |configuration| configuration);
-    let is_told = || {
+    let has_alert = || {
         cluster
             .answer(HOST, "/alerts")
             .to_string()
             .contains("refuses the capture filter")
     };
-    wait_until("the alert is open", is_told);
+    wait_until("the alert is open", has_alert);
     let doctor = cluster.palisade(HOST, &["doctor"]).output().unwrap();
     assert!(
         String::from_utf8_lossy(&doctor.stdout).contains("net.core.optmem_max"),
         "{doctor:?}"
     );
     limit_filters(&cluster.network, 20_480);
-    wait_until("the alert has ended", || !is_told());
+    wait_until("the alert has ended", || !has_alert());
 }

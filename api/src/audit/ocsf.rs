@@ -127,8 +127,8 @@ fn without_nulls(value: Value) -> Value {
     let Value::Object(object) = value else {
         return value;
     };
-    let given = object.into_iter().filter(|(_, value)| !value.is_null());
-    given
+    let non_null = object.into_iter().filter(|(_, value)| !value.is_null());
+    non_null
         .map(|(name, value)| (name, without_nulls(value)))
         .collect()
 }

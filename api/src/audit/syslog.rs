@@ -22,12 +22,12 @@ const MAX_SENTENCE: usize = 200;
 /// targets and changes among them.
 pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -> String {
     let text = with_bom_or_as_ascii(super::line(format, record, sealed), format);
-    let most = if format == Format::Cef {
+    let max_len = if format == Format::Cef {
         MAX_CEF_TEXT
     } else {
         MAX_TEXT
     };
-    if most < text.len() && record.targets.len() + record.changes.len() > 1 {
+    if max_len < text.len() && record.targets.len() + record.changes.len() > 1 {
         let mut first = Record {
             sentence: record.sentence.chars().take(MAX_SENTENCE).collect(),
             ..record.clone()

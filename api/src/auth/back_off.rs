@@ -40,7 +40,7 @@ impl Attempts {
     fn wait(&self) -> Duration {
         match self.count.checked_sub(FREE_ATTEMPTS) {
             None => Duration::ZERO,
-            Some(over) => Duration::from_secs(1 << over.min(16)).min(LONGEST_WAIT),
+            Some(excess) => Duration::from_secs(1 << excess.min(16)).min(LONGEST_WAIT),
         }
     }
 }
@@ -62,8 +62,8 @@ impl BackOff {
         let source_prefix = SourcePrefix::of(from);
         self.by_address
             .retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
-        let known = self.by_address.get(&source_prefix).copied();
-        if let Some(attempts) = known {
+        let previous_attempts = self.by_address.get(&source_prefix).copied();
+        if let Some(attempts) = previous_attempts {
             let due = attempts.last + attempts.wait();
             if now < due {
                 return Err(due - now);
@@ -76,7 +76,9 @@ impl BackOff {
         };
         allowance.take(now)?;
         self.make_room();
-        let count = known.map_or(0, |attempts| attempts.count).saturating_add(1);
+        let count = previous_attempts
+            .map_or(0, |attempts| attempts.count)
+            .saturating_add(1);
         self.by_address
             .insert(source_prefix, Attempts { count, last: now });
         Ok(())
@@ -133,8 +135,8 @@ struct TokenBucket {
 impl TokenBucket {
     fn take(&mut self, now: Instant) -> Result<(), Duration> {
         let full_at = self.full_at.map_or(now, |at| at.max(now)) + REFILL;
-        let lacking = full_at - now;
-        match lacking.checked_sub(REFILL * SHARED_ATTEMPTS) {
+        let time_until_full = full_at - now;
+        match time_until_full.checked_sub(REFILL * SHARED_ATTEMPTS) {
             Some(wait) if !wait.is_zero() => Err(wait),
             Some(_) | None => {
                 self.full_at = Some(full_at);

@@ -42,14 +42,16 @@ pub(crate) fn check_token(headers: &HeaderMap, session: &SessionKey) -> Result<(
 fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
     let origin = text(headers, &ORIGIN).unwrap_or_default();
     // A plain HTTP server may run behind a proxy that terminates TLS.
-    let in_clear = || {
+    let plain_http_authority = || {
         if cookie == Cookie::Loopback {
             origin.strip_prefix("http://")
         } else {
             None
         }
     };
-    let authority = origin.strip_prefix("https://").or_else(in_clear);
+    let authority = origin
+        .strip_prefix("https://")
+        .or_else(plain_http_authority);
     match (authority, text(headers, &HOST)) {
         (Some(authority), Some(host)) => authority.eq_ignore_ascii_case(host),
         (_, None) | (None, _) => false,

@@ -163,10 +163,10 @@ impl Auth {
     pub(crate) async fn sign_in(
         &self,
         password: String,
-        arrival: SignInOrigin,
+        origin: SignInOrigin,
     ) -> Result<OpenedSession, ApiError> {
         lock(&self.one_time_back_off)
-            .admit(arrival.address, Instant::now())
+            .admit(origin.address, Instant::now())
             .map_err(too_many)?;
         if !self.passwords.spend(password, Instant::now()).await? {
             return Err(ApiError::new(
@@ -174,9 +174,9 @@ impl Auth {
                 "ask this host for a new one-time password: palisade user one-time-password",
             ));
         }
-        lock(&self.one_time_back_off).reset(arrival.address, None);
-        let opened = self.open(CredentialKind::Session, ADMINISTRATOR, &[], arrival)?;
-        self.used_from(&opened.key, Some(arrival.address));
+        lock(&self.one_time_back_off).reset(origin.address, None);
+        let opened = self.open(CredentialKind::Session, ADMINISTRATOR, &[], origin)?;
+        self.used_from(&opened.key, Some(origin.address));
         Ok(opened)
     }
 
@@ -201,9 +201,9 @@ impl Auth {
         kind: CredentialKind,
         name: &str,
         customers: &[String],
-        arrival: SignInOrigin,
+        origin: SignInOrigin,
     ) -> Result<OpenedSession, NoRandomness> {
-        let SignInOrigin { address, host, at } = arrival;
+        let SignInOrigin { address, host, at } = origin;
         let now = Instant::now();
         let secret = random_text(&self.random)?;
         let key = SessionKey::of(&secret);

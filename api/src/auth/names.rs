@@ -37,7 +37,7 @@ impl AllowedHosts {
     pub(crate) fn check(
         &self,
         headers: &HeaderMap,
-        certified: &CertificatesByName,
+        certificates: &CertificatesByName,
     ) -> Result<(), ApiError> {
         let authority = text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
         let authority = authority.ok_or_else(|| {
@@ -51,9 +51,9 @@ impl AllowedHosts {
             .trim_matches(['[', ']'])
             .trim_end_matches('.');
         if self.allows(name)
-            || certified
+            || certificates
                 .read()
-                .is_ok_and(|all| all.contains_key(&name.to_ascii_lowercase()))
+                .is_ok_and(|by_name| by_name.contains_key(&name.to_ascii_lowercase()))
         {
             return Ok(());
         }

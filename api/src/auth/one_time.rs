@@ -84,9 +84,9 @@ impl OneTimePasswords {
 
 /// Generates a password that people can copy by hand.
 pub(crate) fn generate_password(random: &Random) -> Result<String, NoRandomness> {
-    let mut generate = [0; CHARACTERS];
-    random(&mut generate)?;
-    let characters = generate.map(|byte| {
+    let mut bytes = [0; CHARACTERS];
+    random(&mut bytes)?;
+    let characters = bytes.map(|byte| {
         char::from(
             ALPHABET
                 .get(usize::from(byte % 32))
@@ -103,10 +103,11 @@ pub(crate) fn generate_password(random: &Random) -> Result<String, NoRandomness>
 
 /// Undoes what people change when they copy a password: hyphens, white space, capitals.
 pub(super) fn normalised(password: &str) -> String {
-    let kept = password
+    let significant_chars = password
         .chars()
         .filter(|character| *character != '-' && !character.is_whitespace());
-    kept.take(LONGEST_INPUT)
+    significant_chars
+        .take(LONGEST_INPUT)
         .collect::<String>()
         .to_ascii_lowercase()
 }

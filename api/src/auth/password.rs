@@ -69,16 +69,16 @@ impl Hasher {
     }
 
     pub(super) async fn hash(&self, password: String, salt: Salt) -> Result<Hash, ApiError> {
-        let turn =
+        let permit =
             tokio::time::timeout(LONGEST_QUEUE, Arc::clone(&self.permits).acquire_owned()).await;
-        let Ok(Ok(turn)) = turn else {
+        let Ok(Ok(permit)) = permit else {
             return Err(
                 ApiError::new(Code::Busy, "too many attempts are waiting; try again")
                     .retry_after(LONGEST_QUEUE),
             );
         };
         // The thread keeps the permit, even if the client disconnects.
-        let hashed = tokio::task::spawn_blocking(move || (hash(&password, &salt), turn)).await;
+        let hashed = tokio::task::spawn_blocking(move || (hash(&password, &salt), permit)).await;
         hashed
             .ok()
             .and_then(|(hash, _)| hash)
@@ -89,14 +89,14 @@ impl Hasher {
 /// Checks the length of a new password. The error does not quote the password.
 pub(crate) fn check_length(password: &str) -> Result<(), ApiError> {
     let count = composed(password).chars().count();
-    let fewest = CHARACTERS.start();
-    let most = CHARACTERS.end();
+    let min_chars = CHARACTERS.start();
+    let max_chars = CHARACTERS.end();
     if CHARACTERS.contains(&count) {
         return Ok(());
     }
     Err(ApiError::invalid_field(
         "password",
-        format!("it has {count} characters; use {fewest} to {most}, such as four words"),
+        format!("it has {count} characters; use {min_chars} to {max_chars}, such as four words"),
     ))
 }
 

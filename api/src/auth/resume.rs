@@ -19,22 +19,22 @@ pub(crate) const MAX_UNKNOWN_COOKIES: usize = 4;
 /// Finds the live session with this id, and counts this as a use of it.
 pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     let touch = || {
-        let clock = app.ports.reads.now();
-        app.auth.sessions().touch(id, clock, app.clock())
+        let wall_clock = app.ports.reads.now();
+        app.auth.sessions().touch(id, wall_clock, app.clock())
     };
     if let Some(session) = touch() {
         return Some(session);
     }
-    let this = app.ports.reads.cluster().this;
+    let this_host = app.ports.reads.cluster().this;
     let opener = {
         let views = app.ports.reads.views();
         if views.sessions.has_ended(id) {
             return None;
         }
-        views.sessions.get(id).map(|(began, _)| began.host)
+        views.sessions.get(id).map(|(sign_in, _)| sign_in.host)
     };
     // A host without a leader may have missed the end of another host's session.
-    if opener != Some(this) {
+    if opener != Some(this_host) {
         let confirm = async {
             let _permit = if opener.is_none() {
                 app.auth.unknown_cookies.acquire().await.ok()
@@ -48,20 +48,20 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
             .ok()
             .flatten()?;
     }
-    resume(app, [id], this);
+    resume(app, [id], this_host);
     touch()
 }
 
 /// Loads these sessions from the log.
-pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, this: HostId) {
-    let clock = app.ports.reads.now();
+pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, this_host: HostId) {
+    let wall_clock = app.ports.reads.now();
     let now = app.clock();
     for id in ids {
         let views = app.ports.reads.views();
-        let Some((began, used_at)) = views
+        let Some((sign_in, used_at)) = views
             .sessions
             .get(id)
-            .filter(|(began, _)| is_valid_at(&views, began.host, this))
+            .filter(|(sign_in, _)| is_valid_at(&views, sign_in.host, this_host))
         else {
             continue;
         };
@@ -71,20 +71,22 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
         let customers = user
             .map(|user| rate_limited_customers(&user.profile.customers))
             .unwrap_or_default();
-        let logged = LoginSession::of_log(kind, began.clone(), used_at, clock, now);
-        app.auth.sessions().resume(logged, customers, this, now);
+        let session = LoginSession::of_log(kind, sign_in.clone(), used_at, wall_clock, now);
+        app.auth
+            .sessions()
+            .resume(session, customers, this_host, now);
     }
 }
 
 /// Whether a session that `opener` has opened is valid at this host. A sensor-only host may be run
 /// by a third party, so its sessions are valid nowhere else. It accepts no other sessions either,
 /// since it could not end them.
-fn is_valid_at(views: &ReadModels, opener: HostId, this: HostId) -> bool {
+fn is_valid_at(views: &ReadModels, opener: HostId, this_host: HostId) -> bool {
     let is_trusted = |host| {
         views
             .hosts
             .get(host)
             .is_some_and(|row| row.role != HostRole::SensorOnly)
     };
-    opener == this || is_trusted(opener) && is_trusted(this)
+    opener == this_host || is_trusted(opener) && is_trusted(this_host)
 }

@@ -164,39 +164,39 @@ impl Sessions {
     /// Loads an open session from the log, unless it has ended here.
     pub(crate) fn resume(
         &mut self,
-        logged: LoginSession,
+        from_log: LoginSession,
         customers: &[String],
-        this: HostId,
+        this_host: HostId,
         now: Instant,
     ) {
-        let id = logged.record.session;
-        if let Some(known) = self.by_id.get_mut(&id) {
-            if known.reported < logged.reported {
-                known.reported = logged.reported;
-                known.idle_deadline = known.idle_deadline.max(logged.idle_deadline);
+        let id = from_log.record.session;
+        if let Some(cached) = self.by_id.get_mut(&id) {
+            if cached.reported < from_log.reported {
+                cached.reported = from_log.reported;
+                cached.idle_deadline = cached.idle_deadline.max(from_log.idle_deadline);
             }
             return;
         }
-        if self.closed.contains(&id) || !logged.is_live(now) {
+        if self.closed.contains(&id) || !from_log.is_live(now) {
             return;
         }
-        if logged.record.host == this {
-            self.open(logged, customers, now);
+        if from_log.record.host == this_host {
+            self.open(from_log, customers, now);
         } else {
             let others = self
                 .by_id
                 .values()
-                .filter(|session| session.record.host != this);
-            let unused = others
+                .filter(|session| session.record.host != this_host);
+            let least_recently_used = others
                 .clone()
                 .min_by_key(|session| session.idle_deadline)
                 .map(|session| session.record.session);
-            if let Some(unused) = unused
+            if let Some(least_recently_used) = least_recently_used
                 && others.count() >= MOST_OF_OTHER_HOSTS
             {
-                self.by_id.remove(&unused);
+                self.by_id.remove(&least_recently_used);
             }
-            self.by_id.insert(id, logged);
+            self.by_id.insert(id, from_log);
         }
     }
 
@@ -218,28 +218,28 @@ impl Sessions {
     /// The session that must end to admit a new one: the least recently used one of the same user,
     /// or else of the customer with the most. Provider and customers never displace each other.
     fn displaced_by(&self, new: &LoginSession) -> Option<CredentialId> {
-        let of_host = self.opened_by(new.record.host);
-        let of_user = of_host.clone().filter(|other| {
+        let host_sessions = self.opened_by(new.record.host);
+        let user_sessions = host_sessions.clone().filter(|other| {
             other.kind == CredentialKind::UserSession && other.record.by == new.record.by
         });
-        if of_user.clone().count() >= MOST_OF_USER {
-            return of_user
+        if user_sessions.clone().count() >= MOST_OF_USER {
+            return user_sessions
                 .min_by_key(|other| other.idle_deadline)
                 .map(|other| other.record.session);
         }
         let is_customer = new.customer.is_some();
-        let rivals = of_host.filter(|other| other.customer.is_some() == is_customer);
-        let most = if is_customer {
+        let same_pool = host_sessions.filter(|other| other.customer.is_some() == is_customer);
+        let limit = if is_customer {
             MOST_OF_CUSTOMERS
         } else {
             MOST_OF_PROVIDER
         };
-        if rivals.clone().count() < most {
+        if same_pool.clone().count() < limit {
             return None;
         }
         let mut counts = self.counts(new.record.host);
         *counts.entry(new.customer.as_deref()).or_default() += 1;
-        let displaced = rivals.max_by_key(|other| {
+        let displaced = same_pool.max_by_key(|other| {
             (
                 counts.get(&other.customer.as_deref()).copied(),
                 Reverse(other.idle_deadline),

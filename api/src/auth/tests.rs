@@ -51,9 +51,9 @@ async fn a_password_has_a_hundred_and_twenty_five_bits_in_five_groups() {
 
 #[test]
 fn a_local_token_can_be_read_from_its_file_and_is_not_printed() {
-    let (drawn, text) = LocalToken::generate(&random()).unwrap();
+    let (generated, text) = LocalToken::generate(&random()).unwrap();
     let read = LocalToken::from_text(&format!("{text}\n")).unwrap();
-    assert_eq!(read, drawn);
+    assert_eq!(read, generated);
     assert!(read.is(&text));
     assert!(!read.is(&text[1..]));
     assert_eq!(format!("{read:?}"), "LocalToken(…)");

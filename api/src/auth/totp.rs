@@ -41,13 +41,13 @@ pub(crate) fn uri(seed: &Seed, email: &str) -> String {
 }
 
 /// The time step that a code matches: the current one, or the one before or after.
-pub(crate) fn step_of(seed: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
-    let typed = normalised(typed);
+pub(crate) fn step_of(seed: &[u8], entered_code: &str, now: Timestamp) -> Option<u64> {
+    let entered_code = normalised(entered_code);
     let step = totp_step(now);
-    let is_it = |step: &u64| {
-        code(seed, *step).is_some_and(|code| code.as_bytes().ct_eq(typed.as_bytes()).into())
+    let matches_code = |step: &u64| {
+        code(seed, *step).is_some_and(|code| code.as_bytes().ct_eq(entered_code.as_bytes()).into())
     };
-    (step.saturating_sub(1)..=step + 1).rfind(is_it)
+    (step.saturating_sub(1)..=step + 1).rfind(matches_code)
 }
 
 /// The six-digit code of a time step.
@@ -68,8 +68,8 @@ pub(crate) fn generate_recovery_codes(random: &Random) -> Result<Vec<String>, No
 }
 
 /// Hashes a recovery code. It has 125 random bits, so it needs no slow hash.
-pub(crate) fn recovery_hash(typed: &str) -> [u8; 32] {
-    digest(&[b"recovery code", normalised(typed).as_bytes()])
+pub(crate) fn recovery_hash(recovery_code: &str) -> [u8; 32] {
+    digest(&[b"recovery code", normalised(recovery_code).as_bytes()])
 }
 
 #[cfg(test)]
@@ -83,11 +83,11 @@ mod tests {
             (1_234_567_890, "005924"),
             (2_000_000_000, "279037"),
         ] {
-            let at = |off| {
+            let at = |offset| {
                 step_of(
                     b"12345678901234567890",
                     code,
-                    Timestamp::from_seconds(seconds - 60 + off),
+                    Timestamp::from_seconds(seconds - 60 + offset),
                 )
             };
             let step = Some(seconds / 30);

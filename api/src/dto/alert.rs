@@ -101,10 +101,10 @@ impl ComputeView<'_> {
         alert: &event::Alert,
         ended_at: Option<Timestamp>,
         rights: &Rights,
-        is_asked: impl Fn(ServerId) -> bool,
+        is_requested: impl Fn(ServerId) -> bool,
     ) -> ClusterAlert {
         let sees = |customer: &str| self.sees_servers_of(customer, ended_at, rights);
-        let until = if ended_at.is_none() {
+        let silenced_until = if ended_at.is_none() {
             self.views.mail.alerts.silenced_until(&alert.id, self.now)
         } else {
             None
@@ -112,29 +112,29 @@ impl ComputeView<'_> {
         let mut listed = alert.clone();
         listed
             .servers
-            .retain(|subject| is_asked(subject.id) && sees(&subject.customer));
+            .retain(|subject| is_requested(subject.id) && sees(&subject.customer));
         let rows = affected(self.hosting, &listed, ended_at.is_none());
         let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
         // Pass the unfiltered alert, since its text has details only for a reader who sees all its
         // servers.
-        let mut shown = for_reader(
+        let mut response = for_reader(
             alert,
             alert.host.map(|host| self.host(host)),
             ended_at,
             sees,
         );
         if providers_privilege(alert).is_some_and(|privilege| !rights.has(privilege)) {
-            "your provider has to fix this".clone_into(&mut shown.remedy);
+            "your provider has to fix this".clone_into(&mut response.remedy);
         }
         if ended_at.is_none() && rights.has(Privilege::CallsRead) {
-            shown.text.extend(
+            response.text.extend(
                 projections::alerts::origin_of_fraud(self.hosting, alert)
                     .as_deref()
                     .map(escape_for_display),
             );
         }
         ClusterAlert {
-            silenced_until: until.map(Time::from),
+            silenced_until: silenced_until.map(Time::from),
             headline: escape_for_display(&headline(alert, &rows)),
             servers: listed
                 .servers
@@ -143,7 +143,7 @@ impl ComputeView<'_> {
                 .collect(),
             affected: rows.iter().map(|row| self.affected_server(row)).collect(),
             dismissible: is_recorded && AlertKind::of(alert).is_some_and(AlertKind::is_dismissible),
-            ..shown
+            ..response
         }
     }
 

@@ -17,7 +17,7 @@ pub(crate) fn attack(
     row: &AttackRow,
     view: &ClusterView,
     endpoints: &Endpoints,
-    then: &AttackContext,
+    context: &AttackContext,
 ) -> Attack {
     let AttackRow {
         id,
@@ -48,7 +48,7 @@ pub(crate) fn attack(
         name: source_name,
         customer: source_customer,
     } = EndpointLabel::new(endpoints.of(*source));
-    let versions = then.versions(*host, id.index);
+    let versions = context.versions(*host, id.index);
     Attack {
         id: format!("{}-{}", id.index, id.ordinal),
         at: (*observed_at).into(),
@@ -71,7 +71,7 @@ pub(crate) fn attack(
         country: country.map(|country| country.to_string()),
         host: host_name(*host, view),
         log_index: id.index.get(),
-        geo_protection: then.geo_protection(id.index),
+        geo_protection: context.geo_protection(id.index),
         host_version: versions.map(|(version, _)| shown(version)),
         host_kernel: versions.map(|(_, kernel)| shown(kernel)),
         victim_name,
@@ -132,9 +132,9 @@ pub(crate) fn write_csv(attack: &Attack, out: &mut String) {
     out.push(',');
     csv::push_text(&host.name, out);
     out.push_str(&format!(",{log_index}"));
-    for named in [victim_name, victim_customer] {
+    for label in [victim_name, victim_customer] {
         out.push(',');
-        csv::push_text(named.as_deref().unwrap_or_default(), out);
+        csv::push_text(label.as_deref().unwrap_or_default(), out);
     }
 }
 

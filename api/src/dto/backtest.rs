@@ -16,36 +16,43 @@ const MOST_NAMED: usize = 200;
 
 /// Compares two sets of penalties. `is_registered` tells whether a source registered recently.
 pub(crate) fn backtested(
-    was: &Penalties,
-    would: &Backtest,
+    actual: &Penalties,
+    simulated: &Backtest,
     since: Timestamp,
     until: Timestamp,
     is_registered: Option<&dyn Fn(IpAddr) -> bool>,
 ) -> Backtested {
-    let differences = was.compare(would.penalties()).into_iter();
-    let sources = differences.map(|found| (is_registered.map(|is| is(found.source.addr())), found));
+    let differences = actual.compare(simulated.penalties()).into_iter();
+    let sources = differences.map(|difference| {
+        (
+            is_registered.map(|check| check(difference.source.addr())),
+            difference,
+        )
+    });
     let mut sources: Vec<(Option<bool>, Difference)> = sources.collect();
     // The sort is stable, so the order by change and source is kept.
     sources.sort_by_key(|(registered, _)| *registered != Some(true));
-    let of = |change| {
+    let count_of = |change| {
         sources
             .iter()
-            .filter(|(_, found)| found.change == change)
+            .filter(|(_, difference)| difference.change == change)
             .count()
     };
     Backtested {
         since: since.into(),
         until: until.into(),
-        observations: would.observations(),
-        erased: would.erased(),
-        left_out: was.left_out().saturating_add(would.penalties().left_out()),
-        blocked_now: was.len(),
-        blocked_then: would.penalties().len(),
+        observations: simulated.observations(),
+        erased: simulated.erased(),
+        left_out: actual
+            .left_out()
+            .saturating_add(simulated.penalties().left_out()),
+        blocked_now: actual.len(),
+        blocked_then: simulated.penalties().len(),
         counts: BacktestCounts {
-            blocked: of(Change::Blocked),
-            harder: of(Change::Harder),
-            milder: of(Change::Milder),
-            spared: of(Change::Spared),
+            blocked: count_of(Change::Blocked),
+            harder: count_of(Change::Harder),
+            milder: count_of(Change::Milder),
+            spared: count_of(Change::Spared),
         },
         registered: is_registered.map(|_| {
             sources

@@ -194,7 +194,7 @@ impl<'a> BlockOrigin<'a> {
     }
 }
 
-pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
+pub(crate) fn block(data: BlockData<'_>, context: BlockContext<'_>) -> Block {
     let BlockData {
         network,
         block,
@@ -205,8 +205,8 @@ pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
         origin,
         block_count,
         index,
-    } = facts;
-    let mut shown = Block {
+    } = data;
+    let mut response = Block {
         address: address_text(network),
         block_id: block.to_string(),
         since: since.into(),
@@ -215,18 +215,18 @@ pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
         scope: scope.name().into(),
         port: scope.port(),
         strikes: block_count,
-        threshold: around.threshold,
+        threshold: context.threshold,
         log_index: index.get(),
-        enforced_on: enforced_on(around.view, index),
+        enforced_on: enforced_on(context.view, index),
         ..Block::default()
     };
-    explain(&mut shown, origin);
-    shown.system = if scope.is_at_system() {
-        shown.victim.clone()
+    explain(&mut response, origin);
+    response.system = if scope.is_at_system() {
+        response.victim.clone()
     } else {
         None
     };
-    shown
+    response
 }
 
 /// Adds the country of the address, or of the network's first address.
@@ -288,11 +288,11 @@ pub(crate) fn address_text(network: IpNet) -> String {
 
 /// The hosts whose kernel enforces the log up to `index`. A host that does not answer is left out.
 pub(crate) fn enforced_on(view: &ClusterView, index: LogIndex) -> Option<Vec<String>> {
-    let heard = view
+    let answering = view
         .hosts
         .iter()
         .filter(|host| host.unknown_since.is_none());
-    let enforcing = heard.filter(|host| host.firewall() == Some(FirewallMode::Enforcing));
+    let enforcing = answering.filter(|host| host.firewall() == Some(FirewallMode::Enforcing));
     let enforcing = enforcing.filter(|host| {
         host.status
             .as_ref()

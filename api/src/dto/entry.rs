@@ -53,7 +53,7 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
     use EntrySubjectKind as K;
     let (kind, id, name) = match subject {
         EventSubject::Server(id, name) => {
-            let present = || {
+            let current_name = || {
                 views
                     .compute
                     .server(id)
@@ -62,7 +62,7 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
             (
                 K::Server,
                 id.to_string(),
-                name.or_else(present).map(escape_for_display),
+                name.or_else(current_name).map(escape_for_display),
             )
         }
         EventSubject::Customer(name) => (
@@ -99,7 +99,7 @@ fn event(
     views: &ReadModels,
 ) -> EntryEvent {
     let mut seen = BTreeSet::new();
-    let about = subjects(event)
+    let unique_subjects = subjects(event)
         .into_iter()
         .filter(|subject| seen.insert(*subject));
     let fields = event.fields().into_iter();
@@ -112,7 +112,7 @@ fn event(
         },
         observed_at: (*observed_at).into(),
         sentence: views.hosts.describe(event),
-        subjects: about
+        subjects: unique_subjects
             .take(MOST_FIELDS)
             .map(|event_subject| subject(event_subject, views))
             .collect(),

@@ -48,21 +48,21 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
     }
 }
 
-/// Converts an explanation for the API. `spared` (the exempt network that holds the address) and
-/// `named` (the feeds that list it) come from this host, not from the log.
+/// Converts an explanation for the API. `exemption` (the exempt network that holds the address) and
+/// `listings` (the feeds that list it) come from this host, not from the log.
 pub(crate) fn explanation(
     explanation: &read::Explanation<'_>,
-    spared: Option<ExemptNetwork>,
-    named: FeedListings,
+    exemption: Option<ExemptNetwork>,
+    listings: FeedListings,
     views: &ReadModels,
-    around: BlockContext<'_>,
+    context: BlockContext<'_>,
 ) -> Explanation {
-    let name = |host: &HostId| host_name(*host, around.view);
+    let name = |host: &HostId| host_name(*host, context.view);
     let passed = |(step, why): &(Step, Passed)| passed_step(*step, why);
     let attacks = explanation
         .attacks
         .iter()
-        .map(|row| attack(row, around.view, &views.endpoints, &views.attack_context));
+        .map(|row| attack(row, context.view, &views.endpoints, &views.attack_context));
     let known_source_rows = explanation.known_sources.iter().take(MAX_SHOWN);
     let (decision, until) = decision(explanation.ruling.verdict);
     Explanation {
@@ -70,7 +70,7 @@ pub(crate) fn explanation(
         port: explanation.port,
         now: explanation.now.into(),
         as_of: views.applied().get(),
-        sentence: sentence(explanation, spared.as_ref(), &named),
+        sentence: sentence(explanation, exemption.as_ref(), &listings),
         decision,
         step: explanation.ruling.step.name().into(),
         passed: explanation.ruling.passed.iter().map(passed).collect(),
@@ -89,17 +89,17 @@ pub(crate) fn explanation(
         blocks: explanation
             .blocks
             .iter()
-            .map(|row| block(BlockData::of_row(row), around))
+            .map(|row| block(BlockData::of_row(row), context))
             .collect(),
         allowed: explanation
             .allowed
             .map(|(network, row)| allowance(network, row)),
-        never_dropped_here: spared.map(|ExemptNetwork { network, by }| SparedNetwork {
+        never_dropped_here: exemption.map(|ExemptNetwork { network, by }| SparedNetwork {
             network: address_text(network),
             reason: by.to_string(),
         }),
-        feeds: match named {
-            FeedListings::By(named) => Some(named.into_iter().map(feed_listings).collect()),
+        feeds: match listings {
+            FeedListings::By(listings) => Some(listings.into_iter().map(feed_listings).collect()),
             FeedListings::Forgotten => None,
         },
         attacks: attacks.collect(),
@@ -113,7 +113,7 @@ pub(crate) fn explanation(
         notes: explanation
             .notes
             .iter()
-            .map(|row| note(row, around.view))
+            .map(|row| note(row, context.view))
             .collect(),
         notes_total: explanation.notes_total,
         server: explanation
@@ -173,18 +173,18 @@ pub(crate) fn note(row: &NoteRow, view: &ClusterView) -> Note {
 /// The explanation for the whole cluster, then what is special about this host.
 fn sentence(
     explanation: &read::Explanation<'_>,
-    spared: Option<&ExemptNetwork>,
-    named: &FeedListings,
+    exemption: Option<&ExemptNetwork>,
+    listings: &FeedListings,
 ) -> String {
-    let holds = explanation.sentence();
-    match (spared, named) {
+    let cluster_sentence = explanation.sentence();
+    match (exemption, listings) {
         (Some(ExemptNetwork { by, .. }), _) => {
-            format!("{holds} This host never blocks it because {by}.")
+            format!("{cluster_sentence} This host never blocks it because {by}.")
         }
         (None, FeedListings::Forgotten) => {
-            format!("{holds} The log does not have which feeds listed it at that time.")
+            format!("{cluster_sentence} The log does not have which feeds listed it at that time.")
         }
-        (None, FeedListings::By(_)) => holds,
+        (None, FeedListings::By(_)) => cluster_sentence,
     }
 }
 

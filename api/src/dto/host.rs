@@ -115,7 +115,7 @@ pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
     let ClusterView {
         is_from_log: _,
         cluster: _,
-        this,
+        this: this_host,
         leader: _,
         term: _,
         commit,
@@ -129,7 +129,7 @@ pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
     } = view;
     hosts
         .into_iter()
-        .map(|host| convert(host, this, commit, &alerts, servers))
+        .map(|host| convert(host, this_host, commit, &alerts, servers))
         .collect()
 }
 
@@ -154,7 +154,7 @@ fn protection(entry: SystemTestEntry<'_>) -> Protection {
 
 fn convert(
     host: HostView,
-    this: HostId,
+    this_host: HostId,
     committed: LogIndex,
     alerts: &[host_status::Danger],
     servers: ComputeView<'_>,
@@ -225,6 +225,6 @@ fn convert(
             .compute
             .has_leases(id)
             .then(|| servers.compute.leases_of(id).policy.unplugs),
-        this: id == this,
+        this: id == this_host,
     }
 }

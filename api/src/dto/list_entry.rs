@@ -101,9 +101,9 @@ pub(crate) fn leave_out(
 }
 
 /// Whether two expiry times are equal to the microsecond, the precision that clients see.
-pub(crate) fn is_same_end(held: Option<Timestamp>, given: Option<Timestamp>) -> bool {
-    let shown = |end: Option<Timestamp>| end.map(|end| end.nanos() / 1_000);
-    shown(held) == shown(given)
+pub(crate) fn is_same_end(stored: Option<Timestamp>, given: Option<Timestamp>) -> bool {
+    let micros = |end: Option<Timestamp>| end.map(|end| end.nanos() / 1_000);
+    micros(stored) == micros(given)
 }
 
 /// An address or a network, in its canonical form.

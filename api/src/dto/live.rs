@@ -49,9 +49,9 @@ impl Message {
 pub(crate) fn messages<'a>(
     index: LogIndex,
     envelope: &'a Envelope,
-    around: BlockContext<'a>,
+    block_context: BlockContext<'a>,
     endpoints: &'a Endpoints,
-    then: &'a AttackContext,
+    attack_context: &'a AttackContext,
 ) -> impl Iterator<Item = (Position, Message)> + 'a {
     (0..)
         .zip(&envelope.events)
@@ -68,7 +68,12 @@ pub(crate) fn messages<'a>(
                         host,
                         event,
                     );
-                    Some(Message::Attack(attack(&row, around.view, endpoints, then)))
+                    Some(Message::Attack(attack(
+                        &row,
+                        block_context.view,
+                        endpoints,
+                        attack_context,
+                    )))
                 }
                 // Failed authentications are too many to stream, and the `hosts` messages show
                 // hosts.
@@ -88,7 +93,7 @@ pub(crate) fn messages<'a>(
                 | Event::License(_)
                 | Event::Compute(_)
                 | Event::Erased(_) => None,
-                Event::Denylist(event) => Some(listed(event, entry, around)),
+                Event::Denylist(event) => Some(listed(event, entry, block_context)),
                 Event::Settings(event) => Some(Message::Settings(SettingsChanged {
                     by: actor_name(event.by()),
                     log_index: index.get(),
@@ -98,14 +103,14 @@ pub(crate) fn messages<'a>(
         })
 }
 
-fn listed(event: &DenylistEvent, entry: Entry<'_>, around: BlockContext<'_>) -> Message {
+fn listed(event: &DenylistEvent, entry: Entry<'_>, context: BlockContext<'_>) -> Message {
     match event {
         DenylistEvent::AddressBlocked(event) => {
-            Message::Block(block(BlockData::of_blocked(event, entry), around))
+            Message::Block(block(BlockData::of_blocked(event, entry), context))
         }
         DenylistEvent::AddressReleased(event) => Message::Release(release(event, entry.index)),
         DenylistEvent::AddressDenied(event) => {
-            Message::Denied(block(BlockData::of_denied(event, entry), around))
+            Message::Denied(block(BlockData::of_denied(event, entry), context))
         }
         DenylistEvent::AddressAllowed(event) => Message::Allowed(allow(event, entry.index)),
         DenylistEvent::AddressDelisted(event) => Message::Delisted(delist(event, entry.index)),

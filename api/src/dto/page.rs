@@ -22,9 +22,9 @@ pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, Api
     parse_up_to(MOST_PER_PAGE, page, per)
 }
 
-/// Like [`parse`], for a list whose pages may have up to `most` rows.
+/// Like [`parse`], for a list whose pages may have up to `max_per_page` rows.
 pub(crate) fn parse_up_to(
-    most: usize,
+    max_per_page: usize,
     page: Option<usize>,
     per: Option<usize>,
 ) -> Result<Page, ApiError> {
@@ -33,8 +33,8 @@ pub(crate) fn parse_up_to(
     if page == 0 {
         return Err(ApiError::invalid_parameter("page", "pages count from 1"));
     }
-    if !(1..=most).contains(&per) {
-        let reason = format!("{per} is not between 1 and {most}");
+    if !(1..=max_per_page).contains(&per) {
+        let reason = format!("{per} is not between 1 and {max_per_page}");
         return Err(ApiError::invalid_parameter("per", reason));
     }
     Ok(Page {
@@ -55,15 +55,15 @@ pub(crate) fn parse_or_all(page: Option<usize>, per: Option<usize>) -> Result<Pa
 /// Reads a parameter that is one of these words; empty means that it is not given.
 pub(crate) fn parse_word<'a>(
     parameter: &str,
-    typed: Option<&'a str>,
+    value: Option<&'a str>,
     words: &[&str],
 ) -> Result<Option<&'a str>, ApiError> {
-    match typed.filter(|typed| !typed.is_empty()) {
-        Some(typed) if !words.contains(&typed) => Err(ApiError::invalid_parameter(
+    match value.filter(|value| !value.is_empty()) {
+        Some(value) if !words.contains(&value) => Err(ApiError::invalid_parameter(
             parameter,
             format!(
                 "{} is not known; use one of {}",
-                quoted(typed),
+                quoted(value),
                 words.join(", ")
             ),
         )),
@@ -75,8 +75,8 @@ pub(crate) fn parse_word<'a>(
 pub(crate) struct NameSearch(String);
 
 impl NameSearch {
-    pub(crate) fn new(typed: &str) -> Self {
-        Self(Self::plain(typed.trim()))
+    pub(crate) fn new(query: &str) -> Self {
+        Self(Self::plain(query.trim()))
     }
 
     fn plain(text: &str) -> String {
@@ -101,10 +101,10 @@ pub(crate) fn sort_rows<T, K: Ord>(rows: &mut [T], order: SortOrder, key: impl F
 /// first.
 pub(crate) fn parse_sort<T: Copy>(
     text: Option<&str>,
-    usual: &str,
+    default_sort: &str,
     choices: &[(&str, T)],
 ) -> Result<(T, SortOrder), ApiError> {
-    let text = text.unwrap_or(usual);
+    let text = text.unwrap_or(default_sort);
     let (name, order) = match text.strip_prefix('-') {
         Some(name) => (name, SortOrder::Descending),
         None => (text, SortOrder::Ascending),

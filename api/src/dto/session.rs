@@ -10,7 +10,7 @@ use super::block::actor_name;
 use super::shown;
 
 pub(crate) fn open_session(
-    began: &SignedIn,
+    sign_in: &SignedIn,
     callers_session: Option<CredentialId>,
     hosts: &HostsView,
 ) -> OpenSession {
@@ -20,7 +20,7 @@ pub(crate) fn open_session(
         address,
         at,
         by,
-    } = began;
+    } = sign_in;
     let name = hosts
         .get(*host)
         .map(|row| shown(&row.name))

@@ -106,12 +106,12 @@ pub(crate) fn patched(
     settings: &FirewallSettings,
     patch: Map<String, Value>,
 ) -> Result<PutFirewallSettings, ApiError> {
-    let Ok(Value::Object(mut whole)) = serde_json::to_value(settings) else {
+    let Ok(Value::Object(mut merged)) = serde_json::to_value(settings) else {
         return Err(ApiError::new(Code::Internal, "cannot encode the settings"));
     };
     for (name, value) in patch {
-        match (whole.get_mut(&name), value) {
-            (Some(held), value) if *held == value => {}
+        match (merged.get_mut(&name), value) {
+            (Some(current), value) if *current == value => {}
             (Some(_), _) if name == "preset" => {
                 return Err(ApiError::invalid_field(
                     &name,
@@ -124,11 +124,11 @@ pub(crate) fn patched(
                     "null is not a value; send one, or leave it out",
                 ));
             }
-            (Some(Value::Object(held)), Value::Object(members)) => held.extend(members),
-            (_, value) => drop(whole.insert(name, value)),
+            (Some(Value::Object(current)), Value::Object(members)) => current.extend(members),
+            (_, value) => drop(merged.insert(name, value)),
         }
     }
-    serde_json::from_value(whole.into()).map_err(|error| {
+    serde_json::from_value(merged.into()).map_err(|error| {
         ApiError::new(
             Code::InvalidJson,
             format!("the body cannot be read: {error}"),
@@ -343,17 +343,17 @@ fn narrow(field: &str, value: u64) -> Result<u32, ApiError> {
 }
 
 /// Accepts only a text that reads back unchanged: not too long, and without invisible characters.
-pub(crate) fn text(field: &str, given: &str) -> Result<Text, ApiError> {
-    if given.len() > Text::MAX_LENGTH {
+pub(crate) fn text(field: &str, input: &str) -> Result<Text, ApiError> {
+    if input.len() > Text::MAX_LENGTH {
         let reason = format!(
             "{} bytes are more than {}; shorten it",
-            given.len(),
+            input.len(),
             Text::MAX_LENGTH
         );
         return Err(ApiError::invalid_field(field, reason));
     }
-    let text = Text::new(given.as_bytes());
-    if text.visible() != given {
+    let text = Text::new(input.as_bytes());
+    if text.visible() != input {
         let reason = "it has invisible characters; type it again without them";
         return Err(ApiError::invalid_field(field, reason));
     }

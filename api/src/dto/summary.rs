@@ -13,7 +13,7 @@ use crate::ports::ClusterView;
 
 pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Summary {
     let settings = views.settings.current();
-    let around = BlockContext {
+    let context = BlockContext {
         threshold: settings.block_threshold,
         view: cluster,
     };
@@ -63,7 +63,7 @@ pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp)
         by_type: by_type.collect(),
         latest_blocks: latest
             .iter()
-            .map(|row| block(BlockData::of_row(row), around))
+            .map(|row| block(BlockData::of_row(row), context))
             .collect(),
         latest_attacks: latest_attacks
             .iter()

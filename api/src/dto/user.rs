@@ -91,15 +91,15 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
 
 pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestamp) -> Me {
     let account = rights.user.and_then(|id| accounts.user(id));
-    let in_own = OF_OWN_SYSTEMS
+    let customer_privileges = OF_OWN_SYSTEMS
         .into_iter()
-        .filter(|one| rights.require_in_own(*one).is_ok());
+        .filter(|privilege| rights.require_in_own(*privilege).is_ok());
     Me {
         name: name.to_owned(),
         user: account.map(|account| user(account, rights, accounts, now)),
         privileges: Privilege::ALL
             .into_iter()
-            .filter(|one| rights.has(*one))
+            .filter(|privilege| rights.has(*privilege))
             .map(Into::into)
             .collect(),
         customers: accounts
@@ -107,7 +107,7 @@ pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestam
             .filter(|name| rights.reaches(name))
             .map(str::to_owned)
             .collect(),
-        customer_privileges: in_own.map(Into::into).collect(),
+        customer_privileges: customer_privileges.map(Into::into).collect(),
         all_customers: rights.reaches_all(),
         must_set_up_second_factor: rights.lacks_second_factor,
         recovery_codes_left: account

@@ -8,12 +8,12 @@ use crate::ports::BackgroundTaskView;
 
 pub(super) fn exposition(app: &App) -> String {
     let reads = &app.ports.reads;
-    let mut to = Exposition::default();
+    let mut out = Exposition::default();
     let cluster = reads.cluster();
     let background_tasks = reads.background_tasks();
     let now = reads.now();
     let views = reads.views();
-    to.family(
+    out.family(
         Kind::Gauge,
         "palisade_alert",
         "Always 1 for each open alert of the cluster.",
@@ -28,10 +28,10 @@ pub(super) fn exposition(app: &App) -> String {
             [&alert.id, &alert.kind, &alert.subject.name].map(|label| escaped(label));
         let severity = alert.severity.name();
         let silenced = views.mail.alerts.silenced_until(&alert.id, now).is_some();
-        let what = format!(r#"id="{id}",kind="{kind}",severity="{severity}""#);
-        to.line(format_args!(
-            r#"palisade_alert{{{what},subject="{subject}",silenced="{silenced}"}} 1"#
+        let labels = format!(r#"id="{id}",kind="{kind}",severity="{severity}""#);
+        out.line(format_args!(
+            r#"palisade_alert{{{labels},subject="{subject}",silenced="{silenced}"}} 1"#
         ));
     }
-    to.text
+    out.text
 }

@@ -176,13 +176,13 @@ const GAUGES: &[Gauge] = &[
 
 pub(super) fn exposition(app: &App) -> String {
     let reads = &app.ports.reads;
-    let mut to = Exposition::default();
-    let this = reads.cluster().this;
+    let mut out = Exposition::default();
+    let this_host = reads.cluster().this;
     let now = reads.now();
     let latest = app.ports.resource_metrics.latest();
-    let health = [(this, app.ports.health.own_report())];
+    let health = [(this_host, app.ports.health.own_report())];
     let views = reads.views();
-    let shown = ComputeView {
+    let compute_view = ComputeView {
         health: &health,
         ..ComputeView::new(&views, now)
     };
@@ -191,33 +191,38 @@ pub(super) fn exposition(app: &App) -> String {
         views
             .compute
             .servers()
-            .filter(|server| server.place.host == this)
+            .filter(|server| server.place.host == this_host)
             .map(|server| {
                 let [name, customer] =
                     [&server.profile.name, &server.profile.customer].map(|label| escaped(label));
-                let copy = shown
+                let copy = compute_view
                     .recovery_status(server)
                     .filter(|copy| copy.age_seconds.is_some());
                 let month = views.compute.usage().month_at(now);
-                let down = views
-                    .compute
-                    .downtime(month, &server.profile.customer, server.id, now);
-                let all = views.compute.usage().part_in(month, server.created_at, now);
+                let downtime =
+                    views
+                        .compute
+                        .downtime(month, &server.profile.customer, server.id, now);
+                let lifetime_in_month =
+                    views.compute.usage().part_in(month, server.created_at, now);
                 ServerMetrics {
                     month: (
-                        down,
-                        all.saturating_sub(
-                            down.unplanned + down.planned + down.stopped + down.unknown,
+                        downtime,
+                        lifetime_in_month.saturating_sub(
+                            downtime.unplanned
+                                + downtime.planned
+                                + downtime.stopped
+                                + downtime.unknown,
                         ),
                     ),
                     labels: format!(r#"server="{name}",partition="{customer}""#),
-                    state: shown.true_state(server),
+                    state: compute_view.true_state(server),
                     is_wanted: server.is_on,
                     memory_limit: server.profile.memory_bytes,
-                    health: shown.health_if_on(server),
+                    health: compute_view.health_if_on(server),
                     metrics: latest.servers.get(&server.id),
                     copy_age: copy.as_ref().and_then(|copy| copy.age_seconds),
-                    backup_age: shown
+                    backup_age: compute_view
                         .backups(server)
                         .next_back()
                         .map(|newest| age(newest.taken_at)),
@@ -225,51 +230,51 @@ pub(super) fn exposition(app: &App) -> String {
                 }
             }),
     );
-    to.family(
+    out.family(
         Kind::Gauge,
         "palisade_vps_state",
         "Always 1, with a server's state as a label.",
     );
     for ServerMetrics { labels, state, .. } in &servers {
-        to.line(format_args!(
+        out.line(format_args!(
             r#"palisade_vps_state{{{labels},state="{state}"}} 1"#
         ));
     }
     for (name, help, value_of) in GAUGES {
-        to.family(Kind::Gauge, name, help);
+        out.family(Kind::Gauge, name, help);
         for (labels, value) in servers
             .iter()
             .filter_map(|server| Some((&server.labels, value_of(server)?)))
         {
-            to.line(format_args!("{name}{{{labels}}} {value}"));
+            out.line(format_args!("{name}{{{labels}}} {value}"));
         }
     }
-    peers(&mut to, &servers);
-    machine(&mut to, &latest.host);
-    to.text
+    peers(&mut out, &servers);
+    machine(&mut out, &latest.host);
+    out.text
 }
 
-fn peers(to: &mut Exposition, servers: &[ServerMetrics<'_>]) {
+fn peers(out: &mut Exposition, servers: &[ServerMetrics<'_>]) {
     type PeerGauge = (&'static str, &'static str, fn(&QualityPoint) -> Option<f64>);
     let gauges: [PeerGauge; 3] = [
         (
             "palisade_vps_peer_recent_calls",
             "The last hour's calls by side and address, for the worst 99 offices and trunks.",
-            |of| Some(of.calls.into()),
+            |point| Some(point.calls.into()),
         ),
         (
             "palisade_vps_peer_recent_bad_calls",
             "The last hour's calls that sounded bad because of that office or trunk.",
-            |of| Some(of.bad.into()),
+            |point| Some(point.bad.into()),
         ),
         (
             "palisade_vps_peer_mos",
             "The mean estimated MOS of an office or a trunk.",
-            |of| of.mos,
+            |point| point.mos,
         ),
     ];
     for (name, help, value_of) in gauges {
-        to.family(Kind::Gauge, name, help);
+        out.family(Kind::Gauge, name, help);
         for ServerMetrics { labels, health, .. } in servers {
             for peer in health.iter().flat_map(|health| &health.peers) {
                 if let Some((side, value)) = peer
@@ -277,7 +282,7 @@ fn peers(to: &mut Exposition, servers: &[ServerMetrics<'_>]) {
                     .as_ref()
                     .zip(peer.points.first().and_then(value_of))
                 {
-                    to.line(format_args!(
+                    out.line(format_args!(
                         r#"{name}{{{labels},side="{side}",address="{}"}} {value}"#,
                         peer.address
                     ));
@@ -287,7 +292,7 @@ fn peers(to: &mut Exposition, servers: &[ServerMetrics<'_>]) {
     }
 }
 
-fn machine(to: &mut Exposition, load: &HostLoad) {
+fn machine(out: &mut Exposition, load: &HostLoad) {
     let bytes = |count: Option<u64>| count.map(|count| count as f64);
     for (name, help, value) in [
         (
@@ -311,12 +316,12 @@ fn machine(to: &mut Exposition, load: &HostLoad) {
             bytes(load.memory_used_bytes),
         ),
     ] {
-        let mut series = to.family(Kind::Gauge, name, help);
+        let mut series = out.family(Kind::Gauge, name, help);
         if let Some(value) = value {
             series.value(value);
         }
     }
-    to.family(
+    out.family(
         Kind::Gauge,
         "palisade_host_load_average",
         "This host's load average, by the label over.",

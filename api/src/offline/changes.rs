@@ -85,14 +85,17 @@ fn as_object<S: Serializer>(
 
 /// Compares the read models of two points in time.
 pub fn changes(before: ModelsAt<'_>, after: ModelsAt<'_>) -> serde_json::Result<Changes> {
-    let at = |name, (views, now)| view(name, views, now).unwrap_or(Ok(Value::Null));
+    let view_at = |name, (views, now)| view(name, views, now).unwrap_or(Ok(Value::Null));
     let mut lists = Vec::new();
     for (name, key) in LISTS {
-        lists.push((name, compare(at(name, before)?, at(name, after)?, key)));
+        lists.push((
+            name,
+            compare(view_at(name, before)?, view_at(name, after)?, key),
+        ));
     }
     Ok(Changes {
         lists,
-        settings: members(&at("settings", before)?, &at("settings", after)?),
+        settings: members(&view_at("settings", before)?, &view_at("settings", after)?),
     })
 }
 
@@ -103,19 +106,19 @@ fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
     for (name, item) in by_key(after, key) {
         match before.remove(&name) {
             None => added.push(item),
-            Some(held) => {
+            Some(old_item) => {
                 let changes = members(
-                    &without_volatile_members(held),
+                    &without_volatile_members(old_item),
                     &without_volatile_members(item.clone()),
                 );
                 let names = NAMES.iter().filter(|name| item.get(name).is_some());
-                let named = key
+                let identifying_members = key
                     .iter()
                     .chain(names)
                     .map(|member| ((*member).to_owned(), member_of(&item, member)));
                 if !changes.is_empty() {
                     changed.push(ChangedItem {
-                        names: Map::from_iter(named).into(),
+                        names: Map::from_iter(identifying_members).into(),
                         changes,
                     });
                 }
@@ -165,15 +168,15 @@ fn member_of(item: &Value, name: &str) -> Value {
 /// The members that differ, each with its old and new value.
 fn members(before: &Value, after: &Value) -> Vec<(String, Change)> {
     let after = after.as_object().into_iter().flatten();
-    let pairs = after.map(|(name, now)| (name, member_of(before, name), now));
-    let differing = pairs.filter(|(_, was, now)| was != *now);
+    let pairs = after.map(|(name, new)| (name, member_of(before, name), new));
+    let differing = pairs.filter(|(_, old, new)| old != *new);
     differing
-        .map(|(name, was, now)| {
+        .map(|(name, old, new)| {
             (
                 name.clone(),
                 Change {
-                    before: was,
-                    after: now.clone(),
+                    before: old,
+                    after: new.clone(),
                 },
             )
         })

@@ -25,7 +25,7 @@ pub(super) fn view(
     views: &ReadModels,
     now: Timestamp,
 ) -> Option<serde_json::Result<Value>> {
-    let shown = ComputeView {
+    let compute_view = ComputeView {
         is_past: true,
         ..ComputeView::new(views, now)
     };
@@ -33,25 +33,29 @@ pub(super) fn view(
     let compute = &views.compute;
     let accounts = &views.accounts;
     Some(match name {
-        "servers" => list(compute.servers().map(|server| shown.server(server))),
-        "tasks" => list(compute.tasks().map(|task| shown.task(task))),
-        "jobs" => list(compute.plans().map(|plan| shown.schedule(plan, &rights))),
+        "servers" => list(compute.servers().map(|server| compute_view.server(server))),
+        "tasks" => list(compute.tasks().map(|task| compute_view.task(task))),
+        "jobs" => list(
+            compute
+                .plans()
+                .map(|plan| compute_view.schedule(plan, &rights)),
+        ),
         "runs" => list(compute.plans().flat_map(|plan| {
             plan.runs.iter().rev().map(move |run| RunOfJob {
                 job: &plan.schedule.name,
-                run: shown.run(run),
+                run: compute_view.run(run),
             })
         })),
-        "points" => list(compute.points().map(|point| shown.point(point))),
+        "points" => list(compute.points().map(|point| compute_view.point(point))),
         "alerts" => list(
             alerts::recorded(views)
                 .iter()
-                .map(|alert| shown.alert(alert, None, &rights, |_| true)),
+                .map(|alert| compute_view.alert(alert, None, &rights, |_| true)),
         ),
         "users" => list(
             accounts
                 .users()
-                .map(|one| user::user(one, &rights, accounts, now)),
+                .map(|account| user::user(account, &rights, accounts, now)),
         ),
         "tokens" => list(accounts.users().flat_map(|user| {
             accounts

@@ -54,7 +54,7 @@ fn restyle(schema: &mut Schema) {
         return;
     };
     let types = schema.get("type").cloned().unwrap_or_default();
-    let is = |name: &str| {
+    let has_type = |name: &str| {
         types == name
             || types
                 .as_array()
@@ -64,20 +64,20 @@ fn restyle(schema: &mut Schema) {
     // each member with a default required in a request.
     schema.shift_remove("default");
     // The width of a Rust integer is not part of the API's contract.
-    if is("integer") {
+    if has_type("integer") {
         let format = schema
             .insert("format".to_owned(), json!("int64"))
             .unwrap_or_default();
         let widest = [("uint8", 255), ("uint16", 65_535)]
             .into_iter()
             .find(|(name, _)| format == *name);
-        if widest.is_some_and(|(_, most)| schema.get("maximum") == Some(&json!(most))) {
+        if widest.is_some_and(|(_, maximum)| schema.get("maximum") == Some(&json!(maximum))) {
             schema.shift_remove("maximum");
         }
-    } else if is("number") {
+    } else if has_type("number") {
         schema.shift_remove("format");
     }
-    if is("null")
+    if has_type("null")
         && let Some(Value::Array(values)) = schema.get_mut("enum")
         && !values.contains(&Value::Null)
     {

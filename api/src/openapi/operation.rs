@@ -132,14 +132,14 @@ impl OperationDocs {
 
     fn responses(&self, route: &Route) -> BTreeMap<&str, Value> {
         let implied = self.implied_errors(route).into_iter();
-        let mut all: BTreeMap<_, _> = implied
+        let mut responses: BTreeMap<_, _> = implied
             .map(|(status, name)| (status, reference("responses", name)))
             .collect();
         for (status, error) in &self.errors {
             match error.as_str() {
-                Some(name) => all.insert(status, reference("responses", name)),
-                None if error.is_null() => all.remove(status.as_str()),
-                None => all.insert(status, problem(error)),
+                Some(name) => responses.insert(status, reference("responses", name)),
+                None if error.is_null() => responses.remove(status.as_str()),
+                None => responses.insert(status, problem(error)),
             };
         }
         for (status, response) in &self.responses {
@@ -158,9 +158,9 @@ impl OperationDocs {
             if route.can_wait && status == "202" {
                 response["headers"]["Location"] = reference("headers", "Location");
             }
-            all.insert(status, response);
+            responses.insert(status, response);
         }
-        all
+        responses
     }
 
     /// Statuses with their names in `components/responses`.

@@ -85,19 +85,19 @@ fn is_command(line: &str) -> bool {
 }
 
 fn lost(released: &str, document: &Value) -> Vec<String> {
-    let kept = inventory(document);
+    let current = inventory(document);
     let mut lost = Vec::new();
-    for (name, words) in released
+    for (name, promises) in released
         .lines()
         .filter(|line| !is_command(line))
         .map(|line| line.split_once('\t').unwrap())
     {
-        match kept.get(name) {
+        match current.get(name) {
             None => lost.push(name.to_owned()),
             Some(items) => {
-                let missing = words
+                let missing = promises
                     .split_whitespace()
-                    .filter(|word| !is_kept(word, items, &kept));
+                    .filter(|word| !is_kept(word, items, &current));
                 lost.extend(missing.map(|word| format!("{name}: {word}")));
             }
         }
@@ -107,19 +107,20 @@ fn lost(released: &str, document: &Value) -> Vec<String> {
 
 /// Whether a promise is kept. A response or body may switch to another schema, if that schema keeps
 /// all promises of the former one.
-fn is_kept(word: &str, promises: &BTreeSet<String>, all: &Inventory) -> bool {
-    let is_whole = word.starts_with('2') || word.starts_with("body>");
+fn is_kept(promise: &str, promises: &BTreeSet<String>, inventory: &Inventory) -> bool {
+    let is_whole = promise.starts_with('2') || promise.starts_with("body>");
     if !is_whole {
-        return promises.contains(word);
+        return promises.contains(promise);
     }
-    let Some((status, former)) = word.split_once('>') else {
-        return promises.contains(word);
+    let Some((status, former)) = promise.split_once('>') else {
+        return promises.contains(promise);
     };
     let mut present = promises
         .iter()
-        .filter_map(|word| all.get(word.strip_prefix(status)?.strip_prefix('>')?));
+        .filter_map(|promise| inventory.get(promise.strip_prefix(status)?.strip_prefix('>')?));
     present.any(|present| {
-        all.get(former)
+        inventory
+            .get(former)
             .is_some_and(|former| present.is_superset(former))
     })
 }
@@ -142,62 +143,63 @@ fn inventory(document: &Value) -> Inventory {
 
 /// An operation's promises: its parameters, body, statuses and the schemas of successful responses.
 fn of_operation(document: &Value, operation: &Value) -> BTreeSet<String> {
-    let mut words = BTreeSet::new();
+    let mut promises = BTreeSet::new();
     for parameter in items(&operation["parameters"]) {
         let shared = parameter["$ref"]
             .as_str()
             .and_then(|target| document.pointer(&target[1..]));
         let parameter = shared.unwrap_or(parameter);
-        words.insert(format!(
+        promises.insert(format!(
             "{}.{}",
             plain(&parameter["in"]),
             plain(&parameter["name"])
         ));
     }
     for (_, media) in members(&operation["requestBody"]["content"]) {
-        add_schema(&mut words, "body", &media["schema"]);
+        add_schema(&mut promises, "body", &media["schema"]);
     }
     for (status, response) in members(&operation["responses"]) {
-        words.insert(status.clone());
+        promises.insert(status.clone());
         if !status.starts_with('2') {
             continue;
         }
         for (_, media) in members(&response["content"]) {
-            add_schema(&mut words, status, &media["schema"]);
+            add_schema(&mut promises, status, &media["schema"]);
         }
     }
-    words
+    promises
 }
 
 /// Adds `member:type`, `member>Schema` and `member=value` for a schema and all that it holds.
-fn add_schema(words: &mut BTreeSet<String>, at: &str, schema: &Value) {
-    let types = items(&schema["type"]).chain(Some(&schema["type"]).filter(|one| one.is_string()));
-    words.extend(types.map(|name| format!("{at}:{}", plain(name))));
-    words.extend(items(&schema["enum"]).map(|value| format!("{at}={}", plain(value))));
+fn add_schema(promises: &mut BTreeSet<String>, path: &str, schema: &Value) {
+    let types =
+        items(&schema["type"]).chain(Some(&schema["type"]).filter(|value| value.is_string()));
+    promises.extend(types.map(|name| format!("{path}:{}", plain(name))));
+    promises.extend(items(&schema["enum"]).map(|value| format!("{path}={}", plain(value))));
     if let Some((_, name)) = schema["$ref"]
         .as_str()
         .and_then(|target| target.rsplit_once('/'))
     {
-        words.insert(format!("{at}>{name}"));
+        promises.insert(format!("{path}>{name}"));
     }
     for (name, member) in members(&schema["properties"]) {
         add_schema(
-            words,
-            format!("{at}.{name}").trim_start_matches('.'),
+            promises,
+            format!("{path}.{name}").trim_start_matches('.'),
             member,
         );
     }
     for inner in [&schema["items"], &schema["additionalProperties"]]
         .into_iter()
-        .filter(|one| one.is_object())
+        .filter(|value| value.is_object())
     {
-        add_schema(words, &format!("{at}[]"), inner);
+        add_schema(promises, &format!("{path}[]"), inner);
     }
     for choice in ["oneOf", "anyOf", "allOf"]
         .into_iter()
         .flat_map(|key| items(&schema[key]))
     {
-        add_schema(words, at, choice);
+        add_schema(promises, path, choice);
     }
 }
 

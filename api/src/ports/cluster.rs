@@ -100,15 +100,22 @@ pub enum RebuildEnd {
 }
 
 /// What a host knows of an address from its own row in the log, and from the feeds that name it.
-pub fn local_facts(views: &ReadModels, this: HostId, named: &[FeedListing]) -> LocalFacts {
-    let enforced = Vec::from_iter(named.iter().filter(|named| named.mode == RuleMode::Enforce));
+pub fn local_facts(views: &ReadModels, this_host: HostId, listings: &[FeedListing]) -> LocalFacts {
+    let enforced = Vec::from_iter(
+        listings
+            .iter()
+            .filter(|listings| listings.mode == RuleMode::Enforce),
+    );
     let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
     let feeds = if quorum <= enforced.len() {
-        enforced.first().map(|named| named.network)
+        enforced.first().map(|listings| listings.network)
     } else {
         None
     };
-    let exclusion = views.hosts.get(this).and_then(|row| row.exclusion.clone());
+    let exclusion = views
+        .hosts
+        .get(this_host)
+        .and_then(|row| row.exclusion.clone());
     LocalFacts {
         feeds,
         exclusion,

@@ -74,12 +74,12 @@ pub(super) fn check_kind(parameter: &str, kind: &str) -> Result<(), ApiError> {
 fn named_servers(
     views: &ReadModels,
     rights: &Rights,
-    typed: &str,
+    server_names: &str,
 ) -> Option<BTreeMap<ServerId, HostId>> {
-    let servers = typed
+    let servers = server_names
         .split(',')
         .filter_map(|name| views.compute.server(find_server(views, rights, name).ok()?));
-    (!typed.is_empty()).then(|| {
+    (!server_names.is_empty()).then(|| {
         servers
             .map(|server| (server.id, server.place.host))
             .collect()
@@ -121,7 +121,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let background_tasks = call.app.ports.reads.background_tasks();
     let now = context.now();
     context.json(&context.view(|views| {
-        let shown = ComputeView::new(views, now);
+        let compute_view = ComputeView::new(views, now);
         let servers = named_servers(views, rights, &server);
         let ids = Vec::from_iter(servers.iter().flat_map(BTreeMap::keys).copied());
         let is_narrow =
@@ -142,7 +142,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 .as_ref()
                 .is_none_or(|servers| servers.contains_key(&id))
         };
-        let is_asked = |&(alert, end): &(&Alert, _)| {
+        let matches_query = |&(alert, end): &(&Alert, _)| {
             (kind.is_empty() || alert.kind == kind)
                 && host.is_none_or(|host| is_about(alert, host))
                 && servers.as_ref().is_none_or(|servers| {
@@ -150,11 +150,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                         && alert.servers.iter().any(|subject| is_named(subject.id)))
                         || servers.values().any(|host| is_about(alert, *host))
                 })
-                && shown.sees_alert(alert, end, rights)
+                && compute_view.sees_alert(alert, end, rights)
         };
-        let mut over = Vec::new();
+        let mut ended_alerts = Vec::new();
         if all || ended {
-            over.extend(
+            ended_alerts.extend(
                 views
                     .mail
                     .alerts
@@ -166,13 +166,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let found = Vec::from_iter(
             open.iter()
                 .map(|alert| (alert, None))
-                .chain(over)
-                .filter(is_asked),
+                .chain(ended_alerts)
+                .filter(matches_query),
         );
         let list = call.pages.page(views, now, found, page, |(alert, end)| {
             (alert.id.clone(), end.map(|end| end.nanos()))
         });
-        list.map(|(alert, end)| shown.alert(alert, end, rights, is_named))
+        list.map(|(alert, end)| compute_view.alert(alert, end, rights, is_named))
     }))
 }
 
@@ -207,14 +207,14 @@ async fn dismiss(call: Call) -> Result<Response, ApiError> {
 /// The id and the kind of the open or ended alert that the path names.
 fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
     let reads = &call.app.ports.reads;
-    let typed = call.path_value("alert");
+    let id_prefix = call.path_value("alert");
     let rights = call.rights()?;
     let cluster = reads.cluster();
     let background_tasks = reads.background_tasks();
     let now = reads.now();
     let mut found = {
         let views = reads.views();
-        let shown = ComputeView::new(&views, now);
+        let compute_view = ComputeView::new(&views, now);
         let open = alerts::open(
             &views,
             &cluster,
@@ -224,12 +224,13 @@ fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
         let all = open
             .iter()
             .chain(views.mail.alerts.ended().map(|(alert, _)| alert));
-        let named =
-            all.filter(|alert| typed.len() >= MIN_ID_PREFIX_LENGTH && alert.id.starts_with(typed));
-        let seen = named.filter(|alert| shown.sees_alert(alert, None, rights));
-        Vec::from_iter(seen.map(|alert| (alert.id.clone(), alert.kind.clone())))
+        let matching = all.filter(|alert| {
+            id_prefix.len() >= MIN_ID_PREFIX_LENGTH && alert.id.starts_with(id_prefix)
+        });
+        let visible = matching.filter(|alert| compute_view.sees_alert(alert, None, rights));
+        Vec::from_iter(visible.map(|alert| (alert.id.clone(), alert.kind.clone())))
     };
     found.dedup();
     let only = if found.len() == 1 { found.pop() } else { None };
-    Ok(only.ok_or_else(|| Refused::NotFound("alert", typed.to_owned()))?)
+    Ok(only.ok_or_else(|| Refused::NotFound("alert", id_prefix.to_owned()))?)
 }

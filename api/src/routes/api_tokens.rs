@@ -72,7 +72,7 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
-    let part = q.to_lowercase();
+    let search_text = q.to_lowercase();
     let owner = match (context.past(), call.path_value("user")) {
         (Some(views), name) if !name.is_empty() => Some(call.user_in(&views.accounts, name)?),
         _ => owner.map(|find| find(&call)).transpose()?,
@@ -89,7 +89,8 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
             })
             .collect();
         found.retain(|(token, user)| {
-            user.profile.email.contains(&part) || token.name.to_lowercase().contains(&part)
+            user.profile.email.contains(&search_text)
+                || token.name.to_lowercase().contains(&search_text)
         });
         found.retain(|(token, user)| {
             rights.token == Some(token.id) || rights.covers(&user.profile.customers)

@@ -57,19 +57,21 @@ impl AttackQuery {
         let ours = ours.join("&");
         let rest = rest.join("&");
         call.request.query = rest;
-        let asked: Parameters = serde_urlencoded::from_str(&ours).map_err(|error| {
+        let parameters: Parameters = serde_urlencoded::from_str(&ours).map_err(|error| {
             ApiError::new(
                 Code::InvalidParameter,
                 format!("the query cannot be read: {error}"),
             )
         })?;
-        context.catch_up(asked.as_of.map(LogIndex::new)).await?;
+        context
+            .catch_up(parameters.as_of.map(LogIndex::new))
+            .await?;
         let cluster = context.cluster();
         let now = context.now();
         let rights = call.rights()?;
         let is_own = |name: &str| rights.reaches(name);
-        let (attacks, (endpoints, systems, then), applied) = context.view(|views| {
-            let seen = match rights.reaches(projections::decide::SYSTEM) {
+        let (attacks, (endpoints, systems, attack_context), applied) = context.view(|views| {
+            let visible = match rights.reaches(projections::decide::SYSTEM) {
                 true => (views.endpoints.clone(), None, views.attack_context.clone()),
                 false => (
                     views.owners().endpoints(is_own),
@@ -77,18 +79,19 @@ impl AttackQuery {
                     AttackContext::unknown(),
                 ),
             };
-            (views.attacks.clone(), seen, views.applied())
+            (views.attacks.clone(), visible, views.applied())
         });
-        let filter = systems
-            .into_iter()
-            .fold(filter(&asked, &cluster, &endpoints, now)?, AttackFilter::on);
-        let as_of = asked.as_of.map_or(applied, LogIndex::new);
+        let filter = systems.into_iter().fold(
+            filter(&parameters, &cluster, &endpoints, now)?,
+            AttackFilter::on,
+        );
+        let as_of = parameters.as_of.map_or(applied, LogIndex::new);
         Ok(Self {
             attacks,
             filter: filter.as_of(as_of),
             cluster,
             endpoints,
-            then,
+            then: attack_context,
             as_of,
             now,
         })
@@ -118,7 +121,7 @@ impl AttackQuery {
 }
 
 fn filter(
-    asked: &Parameters,
+    parameters: &Parameters,
     cluster: &ClusterView,
     endpoints: &Endpoints,
     now: Timestamp,
@@ -129,7 +132,7 @@ fn filter(
         since,
         until,
         as_of: _,
-    } = asked;
+    } = parameters;
     let since = time("since", since.as_deref())?;
     let until = time("until", until.as_deref())?;
     let mut filter = AttackFilter::kept_at(now).within(since, until);

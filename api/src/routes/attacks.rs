@@ -93,7 +93,7 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
         filter,
         cluster,
         endpoints,
-        then,
+        then: attack_context,
         ..
     } = AttackQuery::take(&context, &mut call).await?;
     let ExportQuery { format, sort } = call.query()?;
@@ -103,7 +103,7 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
         Some(_) => return Err(ApiError::invalid_parameter("format", "choose csv or json")),
     };
     let rows = attacks.into_rows(filter, order(sort.as_deref())?);
-    let attacks = rows.map(move |row| attack(&row, &cluster, &endpoints, &then));
+    let attacks = rows.map(move |row| attack(&row, &cluster, &endpoints, &attack_context));
     Ok(context.stamp(respond::file(media_type, chunks(format, attacks))))
 }
 

@@ -77,13 +77,13 @@ impl BlockFilter {
         order: SortOrder::Ascending,
     };
 
-    fn parse(asked: &Query) -> Result<Self, ApiError> {
-        let (sort, order) = page::parse_sort(asked.sort.as_deref(), "-since", &SORTS)?;
+    fn parse(query: &Query) -> Result<Self, ApiError> {
+        let (sort, order) = page::parse_sort(query.sort.as_deref(), "-since", &SORTS)?;
         Ok(Self {
-            text: asked.q.as_deref().and_then(TextFilter::new),
-            attack: page::parse_attack_kind(asked.attack.as_deref())?,
-            country: parse_country(asked.country.as_deref())?,
-            sanction: parse_sanction(asked.sanction.as_deref())?,
+            text: query.q.as_deref().and_then(TextFilter::new),
+            attack: page::parse_attack_kind(query.attack.as_deref())?,
+            country: parse_country(query.country.as_deref())?,
+            sanction: parse_sanction(query.sanction.as_deref())?,
             sort,
             order,
         })
@@ -153,28 +153,30 @@ fn parse_sanction(name: Option<&str>) -> Result<Option<Sanction>, ApiError> {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = Arc::new(ReadContext::of_settled_host(&mut call).await?);
-    let asked: Query = call.query()?;
-    let page = page::parse(asked.page, asked.per)?;
-    let wanted = BlockFilter::parse(&asked)?;
-    context.catch_up(asked.as_of.map(LogIndex::new)).await?;
+    let parameters: Query = call.query()?;
+    let page = page::parse(parameters.page, parameters.per)?;
+    let filter = BlockFilter::parse(&parameters)?;
+    context
+        .catch_up(parameters.as_of.map(LogIndex::new))
+        .await?;
     let cluster = context.cluster();
     let now = context.now();
-    let as_of = asked
+    let as_of = parameters
         .as_of
         .map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
     let show = |views: &ReadModels, found: &Found<BlockKey>| {
-        let around = BlockContext {
+        let block_context = BlockContext {
             threshold: views.settings.current().block_threshold,
             view: &cluster,
         };
         let rows = views.denylist.rows_of_keys(found).items;
         rows.iter()
-            .map(|row| block(BlockData::of_row(row), around))
+            .map(|row| block(BlockData::of_row(row), block_context))
             .collect::<Vec<Block>>()
     };
     let newest = context.view(|views| {
-        let query = wanted.query(as_of, page);
-        let found = wanted
+        let query = filter.query(as_of, page);
+        let found = filter
             .country
             .is_none()
             .then(|| views.denylist.find_newest(&query, now))??;
@@ -183,12 +185,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (mut items, total) = match newest {
         Some(newest) => newest,
         None => {
-            let question = format!("{as_of} {wanted:?}");
+            let cache_key = format!("{as_of} {filter:?}");
             let search = move |context: &ReadContext| {
-                wanted.search(context, as_of).hits.sorted(wanted.order)
+                filter.search(context, as_of).hits.sorted(filter.order)
             };
             let found = context
-                .search(|app| &app.searches.blocks, question, search)
+                .search(|app| &app.searches.blocks, cache_key, search)
                 .await?;
             let found = page_of(&found, page);
             (context.view(|views| show(views, &found)), found.total)
@@ -222,9 +224,9 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let page = page::parse(page, per)?;
     let as_of = context.view(ReadModels::applied);
     let count = move |context: &ReadContext| count(context, as_of);
-    let question = as_of.to_string();
+    let cache_key = as_of.to_string();
     let counts = context
-        .search_for(COUNTED_FOR, |app| &app.searches.countries, question, count)
+        .search_for(COUNTED_FOR, |app| &app.searches.countries, cache_key, count)
         .await?;
     let now = context.now();
     let rows = counts.to_vec();
@@ -248,11 +250,11 @@ fn count(context: &ReadContext, as_of: LogIndex) -> Vec<BlockedCountry> {
     }
     let mut counts: Vec<(Option<Country>, usize)> = counts.into_iter().collect();
     counts.sort_by_key(|(_, addresses)| Reverse(*addresses));
-    let shown = counts
+    let rows = counts
         .into_iter()
         .map(|(country, addresses)| BlockedCountry {
             country: country.map(|country| country.to_string()),
             addresses,
         });
-    shown.collect()
+    rows.collect()
 }

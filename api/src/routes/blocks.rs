@@ -189,12 +189,12 @@ async fn unblock(call: Call) -> Result<Response, ApiError> {
 
 async fn unblock_all(mut call: Call) -> Result<Response, ApiError> {
     let PostUnblocked { addresses } = call.json().await?;
-    let read =
+    let parse =
         |(index, text): (usize, &String)| parse_network(&format!("addresses[{index}]"), text);
     let networks = addresses
         .iter()
         .enumerate()
-        .map(read)
+        .map(parse)
         .collect::<Result<Vec<IpNet>, ApiError>>()?;
     let write = call.write()?;
     let command = CommandBody::UnblockAddresses {

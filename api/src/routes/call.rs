@@ -208,7 +208,7 @@ impl Call {
         let advice = "send the as_of of the first page";
         let as_of = self
             .take_parameter("as_of")
-            .map(|typed| typed.parse().map(LogIndex::new))
+            .map(|value| value.parse().map(LogIndex::new))
             .transpose();
         let as_of = as_of.map_err(|_| ApiError::invalid_parameter("as_of", advice))?;
         let is_of_page = |pair: &&str| {
@@ -241,21 +241,21 @@ impl Call {
             self.open_pages()?;
         }
         if route.can_wait
-            && let Some(typed) = self.take_parameter("wait")
+            && let Some(value) = self.take_parameter("wait")
         {
-            self.wait = Some((super::waiting::parse(&typed)?, self.stream_slot()?));
+            self.wait = Some((super::waiting::parse(&value)?, self.stream_slot()?));
         }
         if route.names_harm
-            && let Some(typed) = self.take_parameter("confirm")
+            && let Some(value) = self.take_parameter("confirm")
         {
-            self.is_confirmed = typed
+            self.is_confirmed = value
                 .parse()
                 .map_err(|_| ApiError::invalid_parameter("confirm", "use true or false"))?;
         }
         if route.is_by_customer
-            && let Some(typed) = self.take_parameter("partition")
+            && let Some(value) = self.take_parameter("partition")
         {
-            let name = projections::decide::short_name(&typed);
+            let name = projections::decide::short_name(&value);
             let exists = self.app.ports.reads.views().accounts.has_customer(&name);
             let rights = self.rights()?;
             let rights = if exists { rights.within(&name) } else { None };
@@ -289,7 +289,7 @@ impl Call {
     pub(super) fn path_value(&self, name: &str) -> &str {
         self.path_values
             .iter()
-            .find(|(held, _)| *held == name)
+            .find(|(key, _)| *key == name)
             .map_or("", |(_, value)| value)
     }
 

@@ -92,55 +92,57 @@ fn requested_page(call: &Call) -> Result<Page, ApiError> {
 
 fn paginate<T, K: std::hash::Hash>(
     pages: &crate::pages::Pages,
-    shown: ComputeView<'_>,
+    compute_view: ComputeView<'_>,
     rows: Vec<T>,
     page: Page,
     key: impl Fn(&T) -> K,
 ) -> List<T> {
-    pages.page(shown.views, shown.now, rows, page, key)
+    pages.page(compute_view.views, compute_view.now, rows, page, key)
 }
 
 /// Finds a server by id or name, among the customers that the caller may access.
 pub(super) fn find_server(
     views: &ReadModels,
     rights: &Rights,
-    typed: &str,
+    name_or_id: &str,
 ) -> Result<ServerId, ApiError> {
-    let server = ServerId::parse(typed)
-        .map_or_else(|| views.compute.named(typed), |id| views.compute.server(id));
+    let server = ServerId::parse(name_or_id).map_or_else(
+        || views.compute.named(name_or_id),
+        |id| views.compute.server(id),
+    );
     let server = server.filter(|server| rights.reaches(&server.profile.customer));
     Ok(server
-        .ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?
+        .ok_or_else(|| Refused::NotFound("virtual server", name_or_id.to_owned()))?
         .id)
 }
 
-/// Finds the only id in `all` that starts with `typed`. An ambiguous prefix counts as not found.
+/// Finds the only one of `ids` that starts with `prefix`. An ambiguous prefix is not found.
 fn find_by_prefix<T: Ord + ToString>(
-    what: &'static str,
-    all: impl Iterator<Item = T>,
-    typed: &str,
+    kind: &'static str,
+    ids: impl Iterator<Item = T>,
+    prefix: &str,
 ) -> Result<T, ApiError> {
-    let mut found: BTreeSet<T> = all
-        .filter(|id| typed.len() >= MIN_ID_PREFIX_LENGTH && id.to_string().starts_with(typed))
+    let mut found: BTreeSet<T> = ids
+        .filter(|id| prefix.len() >= MIN_ID_PREFIX_LENGTH && id.to_string().starts_with(prefix))
         .collect();
     let only = if found.len() == 1 {
         found.pop_first()
     } else {
         None
     };
-    Ok(only.ok_or_else(|| Refused::NotFound(what, typed.to_owned()))?)
+    Ok(only.ok_or_else(|| Refused::NotFound(kind, prefix.to_owned()))?)
 }
 
 fn find_point(
     views: &ReadModels,
     rights: &Rights,
-    typed: &str,
+    id_prefix: &str,
 ) -> Result<RecoveryPointId, ApiError> {
     let visible = views
         .compute
         .points()
         .filter(|point| rights.reaches(&point.profile.customer));
-    find_by_prefix("recovery point", visible.map(|point| point.id), typed)
+    find_by_prefix("recovery point", visible.map(|point| point.id), id_prefix)
 }
 
 /// Finds a snapshot, a recovery point or a backup of one server: by its label, or else by the
@@ -148,23 +150,23 @@ fn find_point(
 fn find_point_of(
     views: &ReadModels,
     server: ServerId,
-    typed: &str,
+    label_or_id: &str,
 ) -> Result<RecoveryPointId, ApiError> {
     let by_id = || {
         find_by_prefix(
             "snapshot",
             views.compute.points_of(server).iter().map(|point| point.id),
-            typed,
+            label_or_id,
         )
     };
     views
         .compute
-        .labelled(server, typed)
+        .labelled(server, label_or_id)
         .map_or_else(by_id, |point| Ok(point.id))
 }
 
 /// Finds a host of the cluster by name or id.
-pub(super) fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
+pub(super) fn find_host(app: &App, field: &str, name_or_id: &str) -> Result<HostId, ApiError> {
     let views = app.ports.reads.views();
     let members = || {
         views
@@ -172,11 +174,11 @@ pub(super) fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, A
             .rows()
             .filter(|row| row.state != HostState::Removed)
     };
-    let found = members().find(|row| row.name.as_bytes() == typed.as_bytes());
-    let found = found.or_else(|| members().find(|row| row.host.to_string() == typed));
+    let found = members().find(|row| row.name.as_bytes() == name_or_id.as_bytes());
+    let found = found.or_else(|| members().find(|row| row.host.to_string() == name_or_id));
     let advice = || {
         RefusalText::advised(
-            format!("{} is no host of the cluster", quoted(typed)),
+            format!("{} is no host of the cluster", quoted(name_or_id)),
             "`palisade cluster status` shows them",
         )
     };
@@ -186,15 +188,15 @@ pub(super) fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, A
 }
 
 /// Whether a request leaves the choice of a host to the cluster. A real host may be named `auto`.
-fn is_auto(app: &App, typed: &str) -> bool {
-    typed == "auto" && find_host(app, "host", typed).is_err()
+fn is_auto(app: &App, host_name: &str) -> bool {
+    host_name == "auto" && find_host(app, "host", host_name).is_err()
 }
 
 /// Finds the named host, or returns the host that handles the request if no name is given.
-fn named_or_local_host(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
-    typed.map_or_else(
+fn named_or_local_host(app: &App, name_or_id: Option<&str>) -> Result<HostId, ApiError> {
+    name_or_id.map_or_else(
         || Ok(app.ports.reads.cluster().this),
-        |typed| find_host(app, "host", typed),
+        |name_or_id| find_host(app, "host", name_or_id),
     )
 }
 
@@ -217,32 +219,32 @@ fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
 }
 
 /// Parses a request field such as an IP address. `form` describes a valid value in the error.
-fn parse_field<T: FromStr>(field: &str, typed: &str, form: &str) -> Result<T, ApiError> {
-    typed
-        .trim()
+fn parse_field<T: FromStr>(field: &str, text: &str, form: &str) -> Result<T, ApiError> {
+    text.trim()
         .parse()
-        .map_err(|_| ApiError::invalid_field(field, format!("{} is not {form}", quoted(typed))))
+        .map_err(|_| ApiError::invalid_field(field, format!("{} is not {form}", quoted(text))))
 }
 
-/// Parses a request field that must be the name of one of the values in `all`.
+/// Parses a request field that must be the name of one of the `choices`.
 fn parse_choice<T: Copy>(
     field: &str,
-    typed: &str,
-    all: &[T],
+    text: &str,
+    choices: &[T],
     name: fn(T) -> &'static str,
 ) -> Result<T, ApiError> {
-    all.iter()
+    choices
+        .iter()
         .copied()
-        .find(|known| name(*known) == typed)
+        .find(|known| name(*known) == text)
         .ok_or_else(|| {
-            let known = all
+            let known = choices
                 .iter()
                 .map(|known| name(*known))
                 .collect::<Vec<_>>()
                 .join(", ");
             ApiError::invalid_field(
                 field,
-                format!("{} is not known; use one of {known}", quoted(typed)),
+                format!("{} is not known; use one of {known}", quoted(text)),
             )
         })
 }
@@ -294,9 +296,9 @@ impl Call {
     async fn start_task(self, command: ComputeCommand) -> Result<StartedTask, ApiError> {
         let write = self.write()?;
         let app = std::sync::Arc::clone(&self.app);
-        let within = self.wait();
+        let max_wait = self.wait();
         let started = start_task(&app, &write, command).await?;
-        Ok(await_task(&app, started, within).await)
+        Ok(await_task(&app, started, max_wait).await)
     }
 
     /// Submits a command that starts or stops a server, and waits as long as the caller has asked.
@@ -306,7 +308,7 @@ impl Call {
         command: ComputeCommand,
     ) -> Result<Response, ApiError> {
         let app = std::sync::Arc::clone(&self.app);
-        let within = self.wait();
+        let max_wait = self.wait();
         let index = self.submit(CommandBody::compute(command)).await?;
         let is_done = |views: &ReadModels| {
             views
@@ -314,7 +316,7 @@ impl Call {
                 .server(server)
                 .is_none_or(|server| is_settled(views, server))
         };
-        super::waiting::until(&app, within, is_done).await;
+        super::waiting::until(&app, max_wait, is_done).await;
         respond::written(StatusCode::OK, index)
     }
 }
@@ -340,11 +342,11 @@ fn accepted(started: &StartedTask, body: &impl serde::Serialize) -> Result<Respo
 
 /// Waits until a task has ended and its server is in its desired state, and returns the task's
 /// state.
-async fn await_task(app: &App, started: StartedTask, within: std::time::Duration) -> StartedTask {
+async fn await_task(app: &App, started: StartedTask, max_wait: std::time::Duration) -> StartedTask {
     let Some(id) = started.task.as_deref().and_then(TaskId::parse) else {
         return started;
     };
-    super::waiting::until(app, within, |views| is_task_done(views, id)).await;
+    super::waiting::until(app, max_wait, |views| is_task_done(views, id)).await;
     let views = app.ports.reads.views();
     let task = views
         .compute
@@ -405,8 +407,8 @@ fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> Start
 /// Asks hosts to report again on bridges that the log lists as missing, since one may have been set
 /// up a moment ago.
 async fn request_missing_bridge_reports(app: &App) {
-    let lacking = Vec::from_iter(app.ports.reads.views().compute.hosts_without_a_bridge());
-    request_bridge_reports(app, lacking).await;
+    let hosts = Vec::from_iter(app.ports.reads.views().compute.hosts_without_a_bridge());
+    request_bridge_reports(app, hosts).await;
 }
 
 /// Asks each of these hosts that is active to report the state of its bridges to the log.
@@ -430,13 +432,13 @@ async fn fetch_task_progress(
 ) -> Vec<(TaskId, Progress)> {
     let hosts: BTreeSet<HostId> = {
         let views = app.ports.reads.views();
-        let shown = ComputeView::new(&views, views.last_accepted_at());
+        let compute_view = ComputeView::new(&views, views.last_accepted_at());
         views
             .compute
             .open_tasks()
             .filter(|task| is_shown(task))
             .map(Task::host)
-            .filter(|host| shown.is_active(*host))
+            .filter(|host| compute_view.is_active(*host))
             .collect()
     };
     join_all(

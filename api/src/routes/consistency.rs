@@ -56,21 +56,21 @@ pub(super) async fn wait(
     app: &App,
     request: &mut Request,
 ) -> Result<Option<IndexOrTime>, ApiError> {
-    let (asked, rest) = take(&request.query)?;
+    let (freshness, rest) = take(&request.query)?;
     request.query = rest;
-    if asked.is_linearizable && app.ports.reads.confirm().await.is_none() {
+    if freshness.is_linearizable && app.ports.reads.confirm().await.is_none() {
         let advice = "no majority of hosts confirmed this read in time; try again, or read without consistency";
         return Err(ApiError::new(Code::NotConfirmed, advice).retry_soon());
     }
-    if let Some(index) = asked.min_index {
+    if let Some(index) = freshness.min_index {
         catch_up(app, index).await?;
     }
-    Ok(asked.at)
+    Ok(freshness.at)
 }
 
 /// Splits the shared parameters from the endpoint's own.
 fn take(query: &str) -> Result<(Freshness, String), ApiError> {
-    let mut asked = Freshness::default();
+    let mut freshness = Freshness::default();
     let mut rest = Vec::new();
     for pair in query.split('&') {
         match pair.split_once('=') {
@@ -81,15 +81,15 @@ fn take(query: &str) -> Result<(Freshness, String), ApiError> {
                         "send the log_index that a write answered",
                     )
                 })?;
-                asked.min_index = asked.min_index.max(Some(LogIndex::new(index)));
+                freshness.min_index = freshness.min_index.max(Some(LogIndex::new(index)));
             }
             Some(("at", value)) => {
-                asked.at = Some(past::parse_at(
+                freshness.at = Some(past::parse_at(
                     "at",
                     &percent_decode_str(value).decode_utf8_lossy(),
                 )?)
             }
-            Some(("consistency", "linearizable")) => asked.is_linearizable = true,
+            Some(("consistency", "linearizable")) => freshness.is_linearizable = true,
             Some(("consistency", "local")) => {}
             Some(("consistency", _)) => {
                 return Err(ApiError::invalid_parameter(
@@ -100,7 +100,7 @@ fn take(query: &str) -> Result<(Freshness, String), ApiError> {
             Some(_) | None => rest.push(pair),
         }
     }
-    Ok((asked, rest.join("&")))
+    Ok((freshness, rest.join("&")))
 }
 
 /// Waits until this host has applied an index that the caller saw elsewhere.
@@ -135,17 +135,17 @@ pub(super) fn progress(app: &App) -> (Option<Behind>, HeaderMap) {
     let view = app.ports.reads.cluster();
     let applied = *app.ports.reads.subscribe().borrow();
     let behind = behind(app, &view);
-    let mut stamps = HeaderMap::new();
-    stamps.insert(LOG_INDEX, HeaderValue::from(applied.get()));
-    stamps.insert(STALENESS, HeaderValue::from(milliseconds(view.staleness)));
+    let mut headers = HeaderMap::new();
+    headers.insert(LOG_INDEX, HeaderValue::from(applied.get()));
+    headers.insert(STALENESS, HeaderValue::from(milliseconds(view.staleness)));
     if let Some(leader) = view.leader {
-        stamps.insert(LEADER, HeaderValue::from(leader.get()));
+        headers.insert(LEADER, HeaderValue::from(leader.get()));
     }
     if let Some(Behind { entries, .. }) = behind {
         let unknown = HeaderValue::from_static("unknown");
-        stamps.insert(BEHIND, entries.map_or(unknown, HeaderValue::from));
+        headers.insert(BEHIND, entries.map_or(unknown, HeaderValue::from));
     }
-    (behind, stamps)
+    (behind, headers)
 }
 
 fn behind(app: &App, view: &ClusterView) -> Option<Behind> {
@@ -185,11 +185,11 @@ mod tests {
 
     #[test]
     fn shared_parameters_are_split_from_an_endpoints_own() {
-        let (asked, rest) =
+        let (freshness, rest) =
             take("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2").unwrap();
         let at = Some(IndexOrTime::Index(LogIndex::new(3)));
         assert_eq!(
-            asked,
+            freshness,
             Freshness {
                 min_index: Some(LogIndex::new(7)),
                 is_linearizable: true,

@@ -138,54 +138,56 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     )?;
     let has_health =
         (health || sorts_by_health || only.is_some()) && rights.has(Privilege::ServerRead);
-    let seen = FetchedHealth::of(&call.app, &context, |server| {
+    let fetched_health = FetchedHealth::of(&call.app, &context, |server| {
         has_health && rights.reaches(&server.profile.customer)
     })
     .await;
     let cluster = context.cluster();
-    context.json(&seen.view(&context, |shown| {
-        let mut rows = customers(shown, rights);
+    context.json(&fetched_health.view(&context, |compute_view| {
+        let mut rows = customers(compute_view, rights);
         rows.retain(|row| {
             state.is_none_or(|state| row.state.as_str() == state)
-                && (shown.finds_customer(&search, &row.name)
+                && (compute_view.finds_customer(&search, &row.name)
                     || row.contact.iter().any(|contact| search.finds(contact)))
         });
-        let counts = has_health.then(|| add_health(shown, &cluster, &mut rows));
-        for (_, keeps) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) {
-            rows.retain(|row| row.health.as_ref().is_some_and(keeps));
+        let counts = has_health.then(|| add_health(compute_view, &cluster, &mut rows));
+        for (_, predicate) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) {
+            rows.retain(|row| row.health.as_ref().is_some_and(predicate));
         }
         if is_sorted {
-            rows.sort_by_cached_key(|row| shown.sorting_name(&row.name));
+            rows.sort_by_cached_key(|row| compute_view.sorting_name(&row.name));
             sort(&mut rows, order);
         }
         let list = call
             .pages
-            .page(shown.views, shown.now, rows, page, |row| row.name.clone());
+            .page(compute_view.views, compute_view.now, rows, page, |row| {
+                row.name.clone()
+            });
         CustomerList {
             items: list.items,
             total: list.total,
             as_of: list.as_of,
-            now: shown.now.into(),
+            now: compute_view.now.into(),
             counts,
         }
     }))
 }
 
-fn customers(shown: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
+fn customers(compute_view: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
     let mut servers = BTreeMap::<&str, usize>::new();
-    for server in shown.compute.servers() {
+    for server in compute_view.compute.servers() {
         *servers.entry(&server.profile.customer).or_default() += 1;
     }
     let row = |name: &str| Customer {
         name: name.to_owned(),
-        display_name: shown.display_name(name),
-        contact: shown.text_about(name, |described| &described.contact),
+        display_name: compute_view.display_name(name),
+        contact: compute_view.text_about(name, |described| &described.contact),
         health: None,
-        users: shown.views.accounts.member_count(name),
+        users: compute_view.views.accounts.member_count(name),
         servers: servers.get(name).copied().unwrap_or(0),
-        state: shown.customer_state(name),
+        state: compute_view.customer_state(name),
     };
-    shown
+    compute_view
         .views
         .accounts
         .customers()
@@ -195,7 +197,7 @@ fn customers(shown: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
 }
 
 fn add_health(
-    shown: ComputeView<'_>,
+    compute_view: ComputeView<'_>,
     cluster: &ClusterView,
     rows: &mut [Customer],
 ) -> CustomerCounts {
@@ -203,13 +205,13 @@ fn add_health(
         .iter()
         .map(|row| (row.name.clone(), Vec::new()))
         .collect();
-    let servers = shown.rows(
-        shown
+    let servers = compute_view.rows(
+        compute_view
             .compute
             .servers()
             .filter(|server| owned.contains_key(&server.profile.customer)),
     );
-    let failing_over = shown.failing_over(&servers, cluster);
+    let failing_over = compute_view.failing_over(&servers, cluster);
     for server in servers {
         if let Some(items) = owned.get_mut(&server.server.profile.customer) {
             items.push(server);
@@ -220,9 +222,9 @@ fn add_health(
             .get(&row.name)
             .map(|owned| health_of_rows(owned, &failing_over));
     }
-    let [trouble, not_safe] = FILTERS.map(|(_, keeps)| {
+    let [trouble, not_safe] = FILTERS.map(|(_, predicate)| {
         rows.iter()
-            .filter(|row| row.health.as_ref().is_some_and(keeps))
+            .filter(|row| row.health.as_ref().is_some_and(predicate))
             .count()
     });
     CustomerCounts {

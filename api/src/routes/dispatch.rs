@@ -55,11 +55,11 @@ async fn answer(
 ) -> Result<Response, ApiError> {
     let audit_request = Arc::new(describe(route, &request));
     let caller = authenticate(&app, route.permission, &mut request).await;
-    let known = caller.as_ref().ok().and_then(Option::as_ref);
-    let name = known.map(|caller| caller.name.clone());
-    let mut note = begin_note(&app, known, &request, &audit_request);
+    let principal = caller.as_ref().ok().and_then(Option::as_ref);
+    let name = principal.map(|caller| caller.name.clone());
+    let mut note = begin_note(&app, principal, &request, &audit_request);
     // A browser whose session is over is refused, too, and that is not worth a record.
-    let has_credential = known.is_some() || request.headers.contains_key(AUTHORIZATION);
+    let has_credential = principal.is_some() || request.headers.contains_key(AUTHORIZATION);
     let request_id = request.id.clone();
     let admitted = match caller {
         Ok(caller) => {
@@ -77,7 +77,7 @@ async fn answer(
         }
         Err(error) => Err(error),
     };
-    let is_turned_away = has_credential && admitted.is_err();
+    let is_refused = has_credential && admitted.is_err();
     let answer = match admitted {
         Ok(call) if route.method.is_safe() => (route.handler)(call).await.map(tagged),
         Ok(call) if route.merges => merging::answer(route, call).await,
@@ -99,9 +99,9 @@ async fn answer(
         // Clients retry after a 503, and the change may still take effect with an entry of its own.
         StatusCode::SERVICE_UNAVAILABLE => has_only_a_note(route),
         StatusCode::FORBIDDEN => true,
-        _ if route.path == session::PATH => is_turned_away,
+        _ if route.path == session::PATH => is_refused,
         _ if answer.is_ok() => route.audit == Audit::HostLog,
-        _ => is_turned_away || route.audit != Audit::Nothing,
+        _ => is_refused || route.audit != Audit::Nothing,
     };
     if is_noted {
         note.caller.request = Some(Box::new(Arc::unwrap_or_clone(audit_request)));
@@ -183,13 +183,13 @@ fn begin_note(
     let address = request.address();
     let token = caller.and_then(|caller| caller.rights.token);
     if let Some(token) = token {
-        let word = audit_request
+        let product_name = audit_request
             .user_agent
             .as_bytes()
             .iter()
             .copied()
             .take_while(|byte| !b"/ ".contains(byte));
-        let client = Text::new(&word.take(LONGEST_CLIENT).collect::<Vec<u8>>());
+        let client = Text::new(&product_name.take(LONGEST_CLIENT).collect::<Vec<u8>>());
         app.audit_queue().note_use(TokenUse {
             token,
             at,
@@ -224,9 +224,15 @@ fn begin_note(
 }
 
 /// Writes a line into this host's own log.
-fn trace(row: &Route, request_id: &str, caller: Option<&str>, note: &RequestNoted, code: &str) {
-    let method = row.method.as_str();
-    let route = row.path;
+fn trace(
+    route_row: &Route,
+    request_id: &str,
+    caller: Option<&str>,
+    note: &RequestNoted,
+    code: &str,
+) {
+    let method = route_row.method.as_str();
+    let route = route_row.path;
     let from = note.address;
     // An anonymous client can repeat other refusals without limit, and would fill the disk with
     // them.
@@ -234,7 +240,7 @@ fn trace(row: &Route, request_id: &str, caller: Option<&str>, note: &RequestNote
         || ["", Code::WrongPassword.text(), Code::WrongFactor.text()].contains(&code);
     let caller = caller.unwrap_or("anonymous");
     let outcome = if code.is_empty() { "accepted" } else { code };
-    match row.audit {
+    match route_row.audit {
         Audit::Nothing => tracing::trace!(%request_id, method, route, caller, outcome, "read"),
         Audit::HostLog if is_bounded => {
             tracing::info!(%request_id, method, route, caller, %from, outcome, "access to this host");

@@ -90,10 +90,10 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         }
         let row = |(network, named): (IpNet, _)| {
             let mut row = endpoint((network, named));
-            let seen = health
+            let reported = health
                 .iter()
                 .filter_map(|(_, report)| report.systems.get(&network));
-            let best = seen.max_by_key(|service| {
+            let best = reported.max_by_key(|service| {
                 (
                     service.state == ServiceState::Failing,
                     service.state == ServiceState::Answering,

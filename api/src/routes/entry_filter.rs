@@ -54,41 +54,40 @@ pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
 pub(crate) fn find_subject(
     views: &ReadModels,
     rights: &Rights,
-    typed: &str,
+    text: &str,
 ) -> Result<WantedSubject, ApiError> {
-    let typed = typed.trim();
-    if let Some((kind, name)) = typed
+    let text = text.trim();
+    if let Some((kind, name)) = text
         .split_once(':')
         .filter(|(kind, _)| KINDS.contains(kind))
     {
         // Only the provider may search for a subject that no longer exists.
         let found = present(views, rights, kind, name).or_else(|| {
             if rights.reaches_all() {
-                WantedSubject::parse(typed)
+                WantedSubject::parse(text)
             } else {
                 None
             }
         });
-        return found.ok_or_else(|| Refused::NotFound("subject", typed.to_owned()).into());
+        return found.ok_or_else(|| Refused::NotFound("subject", text.to_owned()).into());
     }
     let mut found = Vec::from_iter(
         KINDS
             .into_iter()
-            .filter_map(|kind| Some((kind, present(views, rights, kind, typed)?))),
+            .filter_map(|kind| Some((kind, present(views, rights, kind, text)?))),
     );
-    let kinds =
-        Vec::from_iter(found.iter().map(|(kind, _)| format!("{kind}:{typed}"))).join(" or ");
+    let kinds = Vec::from_iter(found.iter().map(|(kind, _)| format!("{kind}:{text}"))).join(" or ");
     match (found.pop(), found.is_empty()) {
         (Some((_, only)), true) => Ok(only),
         (Some(_), false) => Err(ApiError::invalid_parameter(
             "of",
-            format!("{} has several meanings; write {kinds}", quoted(typed)),
+            format!("{} has several meanings; write {kinds}", quoted(text)),
         )),
         (None, _) => Err(ApiError::new(
             Code::NotFound,
             format!(
                 "{} is no address, server, customer, host or user; for a removed one write server:NAME, customer:NAME or user:EMAIL",
-                quoted(typed)
+                quoted(text)
             ),
         )),
     }

@@ -197,14 +197,14 @@ impl EventStream {
         }
         heartbeat.tick().await; // The first tick is due at once.
         let mut stop = self.app.stop.clone();
-        let mut seen = None;
+        let mut last_sent_view = None;
         loop {
             let shows_hosts = self.check_rights()?.has(Privilege::HostRead)
                 && self.topics.contains(&Topic::Hosts);
             after = self.catch_up(after).await?;
             tokio::select! {
                 changed = self.applied.changed() => changed.map_err(|_| Ended)?,
-                _ = hosts.tick(), if shows_hosts => self.send_hosts(&mut seen).await?,
+                _ = hosts.tick(), if shows_hosts => self.send_hosts(&mut last_sent_view).await?,
                 _ = heartbeat.tick() => self.send(sse::Event::default().comment("").id(after.to_string())).await?,
                 () = self.messages.closed() => return Err(Ended),
                 () = stopped(&mut stop) => return Err(Ended),
@@ -246,7 +246,7 @@ impl EventStream {
                 Tail::Entries { entries, upto } => {
                     let rights = self.check_rights()?;
                     let view = self.app.ports.reads.cluster();
-                    let (threshold, endpoints, then) = {
+                    let (threshold, endpoints, attack_context) = {
                         let views = self.app.ports.reads.views();
                         (
                             views.settings.current().block_threshold,
@@ -254,14 +254,21 @@ impl EventStream {
                             views.attack_context.clone(),
                         )
                     };
-                    let around = BlockContext {
+                    let block_context = BlockContext {
                         threshold,
                         view: &view,
                     };
                     for (index, envelope) in entries {
-                        let whole = self.whole(&rights, index, &envelope);
-                        self.send_entry(index, &envelope, whole, around, &endpoints, &then)
-                            .await?;
+                        let entry_message = self.whole(&rights, index, &envelope);
+                        self.send_entry(
+                            index,
+                            &envelope,
+                            entry_message,
+                            block_context,
+                            &endpoints,
+                            &attack_context,
+                        )
+                        .await?;
                     }
                     if upto <= after {
                         return Ok(after);
@@ -289,18 +296,18 @@ impl EventStream {
         &self,
         index: LogIndex,
         envelope: &Envelope,
-        whole: Option<sse::Event>,
-        around: BlockContext<'_>,
+        entry_message: Option<sse::Event>,
+        block_context: BlockContext<'_>,
         endpoints: &Endpoints,
-        then: &AttackContext,
+        attack_context: &AttackContext,
     ) -> Result<(), Ended> {
         let is_new = |position: &Position| self.seen.is_none_or(|seen| seen < *position);
-        let mut wanted = live::messages(index, envelope, around, endpoints, then)
+        let mut wanted = live::messages(index, envelope, block_context, endpoints, attack_context)
             .filter(|(position, data)| is_new(position) && self.topics.contains(&Topic::of(data)))
             .peekable();
         while let Some((position, mut data)) = wanted.next() {
             data.locate(|address| self.app.ports.reads.country_of(address));
-            let is_last = wanted.peek().is_none() && whole.is_none();
+            let is_last = wanted.peek().is_none() && entry_message.is_none();
             let id = if is_last {
                 index.to_string()
             } else {
@@ -309,8 +316,8 @@ impl EventStream {
             self.send(message(Topic::of(&data).name(), &data).id(id))
                 .await?;
         }
-        match whole {
-            Some(whole) => self.send(whole).await,
+        match entry_message {
+            Some(entry_message) => self.send(entry_message).await,
             None => Ok(()),
         }
     }
@@ -354,8 +361,8 @@ impl EventStream {
             .map_err(|_| Ended)?;
         let rights = self.check_rights()?;
         for (index, envelope) in found.entries {
-            if let Some(whole) = self.whole(&rights, index, &envelope) {
-                self.send(whole).await?;
+            if let Some(entry_message) = self.whole(&rights, index, &envelope) {
+                self.send(entry_message).await?;
             }
         }
         let upto = found.next.map_or(found.as_of, |next| {
@@ -367,12 +374,12 @@ impl EventStream {
         Ok(upto)
     }
 
-    async fn send_hosts(&self, seen: &mut Option<ClusterView>) -> Result<(), Ended> {
+    async fn send_hosts(&self, last_sent_view: &mut Option<ClusterView>) -> Result<(), Ended> {
         let view = self.app.ports.reads.cluster();
-        if seen.as_ref() == Some(&view) {
+        if last_sent_view.as_ref() == Some(&view) {
             return Ok(());
         }
-        *seen = Some(view.clone());
+        *last_sent_view = Some(view.clone());
         let as_of = view.applied;
         let now = self.app.ports.reads.now();
         let hosts = host::hosts(view, ComputeView::new(&self.app.ports.reads.views(), now));

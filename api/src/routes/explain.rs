@@ -43,32 +43,38 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     }
     let reads = &call.app.ports.reads;
     let cluster = reads.cluster();
-    let named = reads.feeds_listing(address);
-    let spared = reads.exemption_of(address);
-    let here = local_facts(&call.app, address);
+    let listings = reads.feeds_listing(address);
+    let exemption = reads.exemption_of(address);
+    let local = local_facts(&call.app, address);
     let rights = call.rights()?;
     let explained = context.view(|views| {
         let settings = views.settings.current();
         let deciding = views
             .customers_deciding(address, now)
             .filter(|name| rights.reaches(name));
-        let ruled = deciding.take(MAX_CUSTOMERS_SHOWN).map(|name| {
+        let rulings = deciding.take(MAX_CUSTOMERS_SHOWN).map(|name| {
             let view = CustomerView::new(views, name, now);
-            let ruling = view.ruling(address, &here);
+            let ruling = view.ruling(address, &local);
             customer_address(
                 name,
                 &ruling,
-                here.country,
+                local.country,
                 view.offices().contains(&ruling.address),
             )
         });
-        let customers = ruled.collect();
-        let around = BlockContext {
+        let customers = rulings.collect();
+        let block_context = BlockContext {
             threshold: settings.block_threshold,
             view: &cluster,
         };
-        let found = views.explain_with(address, port, here, now);
-        let explained = explanation(&found, spared, FeedListings::By(named), views, around);
+        let found = views.explain_with(address, port, local, now);
+        let explained = explanation(
+            &found,
+            exemption,
+            FeedListings::By(listings),
+            views,
+            block_context,
+        );
         Explanation {
             customers,
             behind: context.behind(),
@@ -81,8 +87,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 /// What only this host knows of an address.
 pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
     let reads = &app.ports.reads;
-    let this = reads.cluster().this;
-    let named = reads.feeds_listing(address);
+    let this_host = reads.cluster().this;
+    let listings = reads.feeds_listing(address);
     let country = reads.country_of(address);
     let opened = reads.panic_opened();
     let is_known_source = reads.has_registered(address);
@@ -90,6 +96,6 @@ pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
         country,
         is_known_source,
         opened,
-        ..crate::ports::local_facts(&reads.views(), this, &named)
+        ..crate::ports::local_facts(&reads.views(), this_host, &listings)
     }
 }

@@ -52,14 +52,14 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
     } = call.json().await?;
     let feed = text("name", &name)?;
     let mut url = text("url", &url)?;
-    let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
-    if let Some(held) = &held {
+    let existing = call.app.ports.reads.views().feeds.get(&feed).cloned();
+    if let Some(existing) = &existing {
         if !sealed_urls::is_same(
             &call.app,
             Some(&feed),
             &url,
-            &held.url,
-            held.sealed_url.as_ref(),
+            &existing.url,
+            existing.sealed_url.as_ref(),
         )
         .await
         {
@@ -69,19 +69,21 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
             );
             return Err(ApiError::invalid_field("name", advice));
         }
-        url.clone_from(&held.url);
+        url.clone_from(&existing.url);
     }
     let mode = match mode {
         Some(typed) => RuleMode::from_name(typed.as_str())
             .filter(|mode| RuleMode::COMMON.contains(mode))
             .ok_or_else(|| ApiError::invalid_field("mode", "choose enforce, observe or off"))?,
-        None => held.as_ref().map_or(RuleMode::Enforce, |held| held.mode),
+        None => existing
+            .as_ref()
+            .map_or(RuleMode::Enforce, |existing| existing.mode),
     };
-    let sealing = match held {
+    let sealing = match existing {
         Some(_) => None,
         None => sealed_urls::seal(&call.app, Some(&feed), &mut url).await?,
     };
-    let lasts_before = held.map_or(USUAL_FEED_SECONDS, |held| held.lasts.as_secs());
+    let lasts_before = existing.map_or(USUAL_FEED_SECONDS, |existing| existing.lasts.as_secs());
     let lasts_seconds = lasts_seconds.unwrap_or(lasts_before);
     let subscribed = FeedSubscribed {
         feed,
@@ -102,15 +104,15 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
 async fn refresh(call: Call) -> Result<Response, ApiError> {
     let feed = text("feed", call.path_value("feed"))?;
     let by = call.actor()?;
-    let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
-    let held = held.ok_or_else(|| {
+    let existing = call.app.ports.reads.views().feeds.get(&feed).cloned();
+    let existing = existing.ok_or_else(|| {
         let advice = format!(
             "this cluster follows no feed '{}'; GET /feeds lists them",
             feed.visible()
         );
         ApiError::new(Code::NotFound, advice)
     })?;
-    if let Some(until) = held
+    if let Some(until) = existing
         .waits_until()
         .filter(|until| call.app.ports.reads.now() < *until)
     {
@@ -120,9 +122,9 @@ async fn refresh(call: Call) -> Result<Response, ApiError> {
         );
         return Err(ApiError::new(Code::Refused, advice));
     }
-    let url = held.url;
-    let lasts_seconds = held.lasts.as_secs();
-    let mode = held.mode;
+    let url = existing.url;
+    let lasts_seconds = existing.lasts.as_secs();
+    let mode = existing.mode;
     let subscribed = FeedSubscribed {
         feed,
         url,

@@ -52,7 +52,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let on_suspicious_database = on_suspicious_database(&call)?;
-    let _alone = acquire_import_permit(&app)?;
+    let _import_permit = acquire_import_permit(&app)?;
     let body = &mut call.request.body;
     body.expect_file(&app.limits);
     body.declared(&call.request.headers, &["application/octet-stream"])?;
@@ -70,7 +70,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
 async fn fetch(call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let on_suspicious_database = on_suspicious_database(&call)?;
-    let _alone = acquire_import_permit(&app)?;
+    let _import_permit = acquire_import_permit(&app)?;
     choose(call, GeoSource::Configured, on_suspicious_database).await
 }
 

@@ -75,7 +75,7 @@ pub(super) fn of_dropping_at(
     entries: &[IpNet],
     known_sources_of: impl Fn(IpAddr) -> Vec<KnownSourceState>,
 ) -> Option<String> {
-    let mut named = Vec::new();
+    let mut affected = Vec::new();
     for address in entries
         .iter()
         .copied()
@@ -93,14 +93,14 @@ pub(super) fn of_dropping_at(
             } else {
                 format!(" and {}", phones(&pairs))
             };
-            named.push(format!("a trunk{phones} at {address}"));
+            affected.push(format!("a trunk{phones} at {address}"));
         } else if accounts > 1 || (accounts == 1 && entries.len() > 1) {
-            named.push(format!("{} at {address}", phones(&pairs)));
+            affected.push(format!("{} at {address}", phones(&pairs)));
         }
     }
     Some(format!(
         "cut off {}, emergency calls included",
-        listed(&named)?
+        listed(&affected)?
     ))
 }
 
@@ -124,14 +124,14 @@ pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) 
                 .push(pair);
         }
     }
-    let named = Vec::from_iter(
+    let affected = Vec::from_iter(
         by_server
             .iter()
             .map(|(name, pairs)| format!("{} of {name}", phones(pairs))),
     );
     Some(format!(
         "cut off {}, emergency calls included",
-        listed(&named)?
+        listed(&affected)?
     ))
 }
 
@@ -142,12 +142,12 @@ pub(super) fn of_sip_ports(
     now: Timestamp,
 ) -> Option<String> {
     let current = &views.settings.current().sip_ports;
-    let has = |ranges: &[PortRange], port: u16| {
+    let contains_port = |ranges: &[PortRange], port: u16| {
         ranges
             .iter()
             .any(|range| (range.first..=range.last).contains(&port))
     };
-    let mut named = Vec::new();
+    let mut affected = Vec::new();
     for server in views.compute.servers() {
         let port = match views.compute.required_check(server) {
             Some(HealthCheckSetting::Sip(port)) => Some(port),
@@ -156,8 +156,10 @@ pub(super) fn of_sip_ports(
             )
             | None => views.compute.sip_port(server.id),
         };
-        if let Some(port) = port.filter(|port| has(current, *port) && !has(wanted, *port)) {
-            named.push(format!("{} on port {port}", server.profile.name));
+        if let Some(port) =
+            port.filter(|port| contains_port(current, *port) && !contains_port(wanted, *port))
+        {
+            affected.push(format!("{} on port {port}", server.profile.name));
         }
     }
     // The log has no port of other systems, but their phones were seen on one of the present ports.
@@ -166,9 +168,9 @@ pub(super) fn of_sip_ports(
             .iter()
             .any(|new| new.first <= old.last && old.first <= new.last)
     };
-    if named.is_empty() && !wanted.is_empty() && !current.iter().any(overlaps) {
+    if affected.is_empty() && !wanted.is_empty() && !current.iter().any(overlaps) {
         let systems = BTreeSet::from_iter(views.known_sources.pairs(now).map(|pair| pair.system));
-        named.extend(
+        affected.extend(
             systems
                 .iter()
                 .map(|system| format!("the system at {system}")),
@@ -176,7 +178,7 @@ pub(super) fn of_sip_ports(
     }
     Some(format!(
         "leave {} without protection, and without records of calls",
-        listed(&named)?
+        listed(&affected)?
     ))
 }
 
@@ -185,11 +187,11 @@ pub(super) fn of_closed_ports(
     views: &ReadModels,
     server: &Server,
     wanted: &InboundPorts,
-    seen: Option<&PortVisits>,
+    observed: Option<&PortVisits>,
     now: Timestamp,
 ) -> Option<String> {
     let present = server.profile.ports();
-    let Some(seen) = seen else {
+    let Some(observed) = observed else {
         let may_have_users = views.compute.state_of(server) == ServerPhase::Running
             && !server.profile.nics.is_empty();
         let unknown = format!(
@@ -201,10 +203,10 @@ pub(super) fn of_closed_ports(
     // The filter knows the phones only once a rule names them.
     let is_phone = |address: IpAddr| {
         let mut pairs = views.known_sources.of(address, now);
-        seen.phones.contains(&address)
+        observed.phones.contains(&address)
             || pairs.any(|pair| pair.accounts > 0 && server.profile.has_address(pair.system))
     };
-    let mut answered = Vec::from_iter(seen.visits.iter().filter(|visit| !visit.is_refused));
+    let mut answered = Vec::from_iter(observed.visits.iter().filter(|visit| !visit.is_refused));
     answered.sort_by_key(|visit| visit.seconds_ago);
     let mut users: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for visit in answered {
@@ -219,7 +221,7 @@ pub(super) fn of_closed_ports(
                 .push(visit.from.to_string());
         }
     }
-    let named = users.iter().filter_map(|((port, protocol), addresses)| {
+    let affected = users.iter().filter_map(|((port, protocol), addresses)| {
         Some(format!(
             "{port}/{} (used by {})",
             protocol.name(),
@@ -229,7 +231,7 @@ pub(super) fn of_closed_ports(
     Some(format!(
         "shut out users of {} at {}",
         server.profile.name,
-        listed(&Vec::from_iter(named))?
+        listed(&Vec::from_iter(affected))?
     ))
 }
 
@@ -304,10 +306,10 @@ fn phones(pairs: &[KnownSourceState]) -> String {
 }
 
 /// Joins the names into a list for a refusal; `None` if there are none.
-fn listed(all: &[String]) -> Option<String> {
-    let first = Vec::from_iter(all.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
-    match all.len().saturating_sub(MOST_NAMED) {
-        0 => (!all.is_empty()).then_some(first),
+fn listed(names: &[String]) -> Option<String> {
+    let first = Vec::from_iter(names.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
+    match names.len().saturating_sub(MOST_NAMED) {
+        0 => (!names.is_empty()).then_some(first),
         more => Some(format!("{first} and {more} more")),
     }
 }

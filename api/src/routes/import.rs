@@ -67,7 +67,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     } = call.query()?;
     let app = Arc::clone(&call.app);
     let remote = call.request.address();
-    let Ok(_alone) = app.importing.try_acquire() else {
+    let Ok(_import_permit) = app.importing.try_acquire() else {
         let advice = "this host is importing another file; try again when that is done";
         return Err(ApiError::new(Code::Busy, advice).retry_soon());
     };
@@ -89,8 +89,8 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         return respond::json(StatusCode::OK, &answer);
     }
     if answer.would_lock_out && !confirm {
-        let is_more = doubtful.is_none() && answer.doubtful > 0;
-        let more = if is_more {
+        let includes_doubtful = doubtful.is_none() && answer.doubtful > 0;
+        let more = if includes_doubtful {
             ", with the doubtful lines that a dry run shows"
         } else {
             ""
@@ -186,14 +186,14 @@ struct ImportPlan {
 /// Counts what an import would do with every entry.
 async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, ApiError> {
     let list = file.list;
-    let mut compared = ImportPlan {
+    let mut plan = ImportPlan {
         answer: file.answer.clone(),
         blocks_caller: false,
     };
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
         count(
-            &mut compared,
+            &mut plan,
             batch,
             &app.ports.reads.views(),
             list,
@@ -205,15 +205,15 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, A
     let now = app.ports.reads.now();
     let taken = app.ports.reads.views().denylist.listed(list, now).count();
     let free = capacity(list).saturating_sub(taken);
-    if free < compared.answer.new {
+    if free < plan.answer.new {
         let advice = format!(
             "the file has {} new networks, but the {}list has room for {free} more; remove entries first",
-            compared.answer.new,
+            plan.answer.new,
             list.name()
         );
         return Err(ApiError::new(Code::ListFull, advice));
     }
-    Ok(compared)
+    Ok(plan)
 }
 
 fn count(
@@ -270,15 +270,15 @@ fn changed_items(app: &App, list: AddressList, batch: &[(usize, FileEntry)]) -> 
 
 fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timestamp) -> Effect {
     let network = entry.network;
-    let held = views.denylist.place(list, network, now);
-    let held_until = held.and_then(|held| held.until);
-    let until = entry.until.unwrap_or(held_until);
-    let held_note = held.and_then(|held| held.note);
+    let existing = views.denylist.place(list, network, now);
+    let existing_until = existing.and_then(|existing| existing.until);
+    let until = entry.until.unwrap_or(existing_until);
+    let existing_note = existing.and_then(|existing| existing.note);
     let is_same_note = entry.note.as_ref().is_none_or(|note| {
-        let held = held_note.map(Text::as_note).unwrap_or_default();
-        list_file::is_same_note(&held, &note.as_note())
+        let existing = existing_note.map(Text::as_note).unwrap_or_default();
+        list_file::is_same_note(&existing, &note.as_note())
     });
-    if held.is_some() && is_same_note && is_same_end(held_until, until) {
+    if existing.is_some() && is_same_note && is_same_end(existing_until, until) {
         return Effect::Unchanged;
     }
     if let Some(until) = until {
@@ -315,7 +315,7 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
         }
     }
     let note = if is_same_note {
-        held_note.cloned()
+        existing_note.cloned()
     } else {
         entry.note.clone()
     };
@@ -325,7 +325,7 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
         expiry,
         note: note.unwrap_or_default(),
     };
-    if held.is_some() {
+    if existing.is_some() {
         Effect::Changed(item)
     } else {
         Effect::New(item)
@@ -357,9 +357,9 @@ fn chunks(
     format: Format,
 ) -> impl Iterator<Item = String> + Send + Sync + 'static {
     let mut last = None;
-    let mut is_over = false;
+    let mut is_finished = false;
     std::iter::from_fn(move || {
-        if is_over {
+        if is_finished {
             return None;
         }
         let now = context.now();
@@ -380,7 +380,7 @@ fn chunks(
                 count += 1;
             }
         });
-        is_over = count < ROWS_AT_ONCE;
+        is_finished = count < ROWS_AT_ONCE;
         Some(text)
     })
 }

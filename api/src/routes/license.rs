@@ -106,15 +106,15 @@ async fn apply(
     let index = call.submit(command(wanted)).await?;
     let reads = &call.app.ports.reads;
     let now = reads.now();
-    let this = reads.cluster().this;
+    let this_host = reads.cluster().this;
     let views = reads.views();
     let applied = LicenseApplied {
         licensing: licensing(&views, now),
         changed: before.as_ref() != views.license.current(),
         host: views
             .hosts
-            .get(this)
-            .map_or_else(|| format!("host {this}"), |row| shown(&row.name)),
+            .get(this_host)
+            .map_or_else(|| format!("host {this_host}"), |row| shown(&row.name)),
         active_hosts: active_hosts(&views),
         log_index: index.get(),
     };

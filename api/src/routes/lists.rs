@@ -95,7 +95,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let (items, total) = match newest {
         Some(newest) => newest,
         None => {
-            let question = format!("{list:?} {as_of} {text:?} {sort:?} {order:?}");
+            let cache_key = format!("{list:?} {as_of} {text:?} {sort:?} {order:?}");
             let search = move |context: &ReadContext| {
                 let query = ListQuery {
                     text: text.as_ref(),
@@ -113,7 +113,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             };
             let found = page_of(
                 &context
-                    .search(|app| &app.searches.lists, question, search)
+                    .search(|app| &app.searches.lists, cache_key, search)
                     .await?,
                 page,
             );
@@ -158,8 +158,11 @@ async fn keep_notes(app: &App, list: AddressList, items: &mut [ListItem]) {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
     for item in items.iter_mut().filter(|item| item.note.is_empty()) {
-        let held = views.denylist.place(list, item.network, now);
-        item.note = held.and_then(|row| row.note).cloned().unwrap_or_default();
+        let existing = views.denylist.place(list, item.network, now);
+        item.note = existing
+            .and_then(|row| row.note)
+            .cloned()
+            .unwrap_or_default();
     }
 }
 
@@ -171,7 +174,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let item = put_item(&put, network)?;
     let reads = &call.app.ports.reads;
     let now = reads.now();
-    let held = {
+    let existing_index = {
         let views = reads.views();
         let row = views
             .denylist
@@ -179,7 +182,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
             .filter(|row| is_same(row, &item));
         row.map(|row| row.log_index)
     };
-    if let Some(index) = held {
+    if let Some(index) = existing_index {
         return respond::written(StatusCode::OK, index);
     }
     if !put.confirm && list == AddressList::Deny {

@@ -21,11 +21,11 @@ pub(super) fn dropped_server(
     now: Timestamp,
 ) -> Option<OwnServer> {
     let servers: BTreeMap<_, _> = views.compute.servers_with_address().collect();
-    let mut held = networks
+    let mut contained_servers = networks
         .iter()
         .flat_map(|network| servers.range(network.network()..=network.broadcast()));
     let (address, server) =
-        held.find(|(address, _)| views.would_drop(**address, list, networks, now))?;
+        contained_servers.find(|(address, _)| views.would_drop(**address, list, networks, now))?;
     Some(own_server(*address, server))
 }
 

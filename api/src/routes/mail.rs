@@ -113,8 +113,8 @@ fn read_oauth(
         token_url,
     }: PutOauth,
 ) -> Result<MailOauth, ApiError> {
-    let refuse = |field, typed: &str, form| {
-        ApiError::invalid_field(field, format!("'{}' is not {form}", typed.escape_debug()))
+    let refuse = |field, value: &str, form| {
+        ApiError::invalid_field(field, format!("'{}' is not {form}", value.escape_debug()))
     };
     let provider = OauthProvider::from_name(provider.as_str())
         .ok_or_else(|| refuse("provider", provider.as_str(), "microsoft or google"))?;
@@ -174,17 +174,19 @@ async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
         )
     })?;
     let password = match password {
-        Some(typed) if !(1..=LONGEST_PASSWORD).contains(&typed.len()) || typed.contains('\0') => {
+        Some(secret)
+            if !(1..=LONGEST_PASSWORD).contains(&secret.len()) || secret.contains('\0') =>
+        {
             let advice = format!(
                 "give 1 to {LONGEST_PASSWORD} bytes, or leave it out to keep the stored one"
             );
             return Err(ApiError::invalid_field("password", advice));
         }
-        Some(typed) => Some(
+        Some(secret) => Some(
             call.app
                 .ports
                 .secrets
-                .seal(typed.into_bytes(), MAIL_PASSWORD.to_owned())
+                .seal(secret.into_bytes(), MAIL_PASSWORD.to_owned())
                 .await?,
         ),
         None => {
@@ -347,10 +349,10 @@ async fn preview_example(call: Call) -> Result<Response, ApiError> {
 
 async fn preview_summary(call: Call) -> Result<Response, ApiError> {
     let ports = call.app.ports.clone();
-    let typed = call.path_value("day").to_owned();
+    let day_text = call.path_value("day").to_owned();
     let now = ports.reads.now();
     let calendar = Calendar::of(&ports.reads.views().mail.notifications);
-    let day = match typed.as_str() {
+    let day = match day_text.as_str() {
         "today" => calendar.day_of(now),
         "yesterday" => calendar.day_of(now).before(1),
         date => Day::parse(date).ok_or_else(|| {

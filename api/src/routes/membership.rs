@@ -84,13 +84,13 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 
 /// Has the leader create the cluster's next certificate authority.
 async fn rotate(call: Call) -> Result<Response, ApiError> {
-    let made = call
+    let key_hash = call
         .app
         .ports
         .submit
         .rotate_authority(call.audit_caller()?)
         .await;
-    let made = made.map_err(|error| match error {
+    let key_hash = key_hash.map_err(|error| match error {
         SubmitError::Rejected(refusal) => ApiError::rejected(&refusal),
         SubmitError::NoLeader { .. } => {
             let advice = "no host can make an authority; try again when a majority of hosts is up";
@@ -104,7 +104,7 @@ async fn rotate(call: Call) -> Result<Response, ApiError> {
     respond::json(
         StatusCode::CREATED,
         &Rotated {
-            authority: hex(&made),
+            authority: hex(&key_hash),
         },
     )
 }
@@ -149,10 +149,13 @@ fn parse_token(field: &str, text: &str) -> Result<JoinTokenId, ApiError> {
 }
 
 fn parse_verifier(text: &str) -> Result<[u8; 32], ApiError> {
-    let halves = text
-        .split_at_checked(32)
-        .map(|(one, two)| (JoinTokenId::parse(one), JoinTokenId::parse(two)));
-    let Some((Some(one), Some(two))) = halves else {
+    let halves = text.split_at_checked(32).map(|(first_half, second_half)| {
+        (
+            JoinTokenId::parse(first_half),
+            JoinTokenId::parse(second_half),
+        )
+    });
+    let Some((Some(first_half), Some(second_half))) = halves else {
         return Err(ApiError::invalid_field(
             "verifier",
             "send 64 hexadecimal digits",
@@ -161,7 +164,7 @@ fn parse_verifier(text: &str) -> Result<[u8; 32], ApiError> {
     let mut verifier = [0; 32];
     for (to, from) in verifier
         .iter_mut()
-        .zip(one.get().into_iter().chain(two.get()))
+        .zip(first_half.get().into_iter().chain(second_half.get()))
     {
         *to = from;
     }

@@ -210,12 +210,12 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     // Monitoring may use any `Host` name, since a web page has no way to get its token.
     let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
     let names = || app.names.read().unwrap_or_else(PoisonError::into_inner);
-    let named = if is_monitoring {
+    let host_check = if is_monitoring {
         Ok(())
     } else {
         names().check(&request.headers, &app.certificates)
     };
-    let result = match check_spare_slot(&app, &request).and(named) {
+    let result = match check_spare_slot(&app, &request).and(host_check) {
         Err(error) => Err(error),
         Ok(()) if is_api => dispatch(app, request).await,
         Ok(()) if !matches!(request.method, Method::GET | Method::HEAD) => Err(ApiError::new(

@@ -42,21 +42,21 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (set, has_server) = context.view(|views| {
+    let (settings, has_server) = context.view(|views| {
         (
             views.mail.notifications.clone(),
             views.mail.server.is_some(),
         )
     });
     context.json(&cluster::Notifications {
-        daily_at: set.daily_at(),
-        enabled: set.is_enabled,
-        recipients: set.recipients,
-        each_attack: set.each_attack,
-        daily_summary: set.daily_summary,
-        time_zone: set.time_zone,
-        console_url: set.console_url,
-        webhook_form: set.webhook_form.name().into(),
+        daily_at: settings.daily_at(),
+        enabled: settings.is_enabled,
+        recipients: settings.recipients,
+        each_attack: settings.each_attack,
+        daily_summary: settings.daily_summary,
+        time_zone: settings.time_zone,
+        console_url: settings.console_url,
+        webhook_form: settings.webhook_form.name().into(),
         has_mail_server: has_server,
     })
 }
@@ -76,7 +76,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let after = Notifications {
         is_enabled: form.enabled.unwrap_or(old.is_enabled),
         recipients: form.recipients.map_or(old.recipients, |new| {
-            new.iter().map(|one| plain_email(one)).collect()
+            new.iter().map(|address| plain_email(address)).collect()
         }),
         each_attack: form.each_attack.unwrap_or(old.each_attack),
         daily_summary: form.daily_summary.unwrap_or(old.daily_summary),
@@ -97,9 +97,9 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-fn minute_of(typed: &str) -> Result<u16, ApiError> {
+fn minute_of(text: &str) -> Result<u16, ApiError> {
     let below = |digits: &str, end: u16| digits.parse::<u16>().ok().filter(|number| *number < end);
-    let parts = typed
+    let parts = text
         .trim()
         .split_once(':')
         .filter(|(_, minute)| minute.len() == 2);
@@ -110,17 +110,17 @@ fn minute_of(typed: &str) -> Result<u16, ApiError> {
                 "daily_at",
                 format!(
                     "'{}' is not a time of day such as 07:00",
-                    typed.escape_debug()
+                    text.escape_debug()
                 ),
             )
         })
 }
 
-fn form_of(typed: &str) -> Result<WebhookForm, ApiError> {
-    WebhookForm::from_name(typed).ok_or_else(|| {
+fn form_of(name: &str) -> Result<WebhookForm, ApiError> {
+    WebhookForm::from_name(name).ok_or_else(|| {
         ApiError::invalid_field(
             "webhook_form",
-            format!("'{}' is not json, slack or discord", typed.escape_debug()),
+            format!("'{}' is not json, slack or discord", name.escape_debug()),
         )
     })
 }
@@ -133,8 +133,8 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
     let user = subject(&call)?;
     context.json(&context.view(|views| {
         let choice = views.mail.choice_of(&user);
-        let set = &views.mail.notifications;
-        let is_on = set.is_enabled && views.mail.server.is_some();
+        let settings = &views.mail.notifications;
+        let is_on = settings.is_enabled && views.mail.server.is_some();
         let may_choose_alerts = may_get_alerts(&views.accounts, &user);
         MailChoiceShown {
             each_attack: choice.each_attack,
@@ -149,8 +149,8 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
             may_choose_alerts,
             cluster_sends: ClusterSends {
                 alerts: is_on,
-                each_attack: is_on && set.each_attack,
-                daily_summary: is_on && set.daily_summary,
+                each_attack: is_on && settings.each_attack,
+                daily_summary: is_on && settings.daily_summary,
             },
         }
     }))

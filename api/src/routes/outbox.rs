@@ -58,15 +58,18 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         let queue = |channel| views.mail.outbox.queue(channel);
-        let of = |channel| {
+        let channel_messages = |channel| {
             messages(queue(channel)).map(move |(state, message)| (channel, state, message))
         };
-        let mut all: Vec<_> = Channel::ALL.into_iter().flat_map(of).collect();
-        all.retain(|(.., message)| Viewer { rights, views }.sees_message(message));
-        all.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
+        let mut rows: Vec<_> = Channel::ALL
+            .into_iter()
+            .flat_map(channel_messages)
+            .collect();
+        rows.retain(|(.., message)| Viewer { rights, views }.sees_message(message));
+        rows.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
         let list = call
             .pages
-            .page(views, now, all, page, |(.., message)| message.number);
+            .page(views, now, rows, page, |(.., message)| message.number);
         let api_types::List {
             items,
             total,
@@ -123,7 +126,7 @@ fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) ->
 
 async fn letter(call: Call) -> Result<Response, ApiError> {
     let ports = call.app.ports.clone();
-    let typed = call.path_value("message").to_owned();
+    let message_id = call.path_value("message").to_owned();
     let found = {
         let views = ports.reads.views();
         let viewer = Viewer {
@@ -134,13 +137,13 @@ async fn letter(call: Call) -> Result<Response, ApiError> {
             messages(views.mail.outbox.queue(Channel::Mail)).map(|(_, message)| message);
         mails
             .find(|message| {
-                typed.parse() == Ok(message.number.get()) && viewer.sees_message(message)
+                message_id.parse() == Ok(message.number.get()) && viewer.sees_message(message)
             })
             .cloned()
     };
     let unknown = || {
         RefusalText::advised(
-            format!("the outbox has no mail '{}'", typed.escape_debug()),
+            format!("the outbox has no mail '{}'", message_id.escape_debug()),
             "`palisade mail queue` lists them",
         )
     };

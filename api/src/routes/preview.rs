@@ -54,21 +54,27 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     };
     let changes = wanted.changes(&current);
     check_countries_exist(&changes, &current)?;
-    let other = current
+    let changed_settings = current
         .after(changes, now)
-        .map_err(|no| ApiError::rejected(&(&no).into()))?;
+        .map_err(|rejection| ApiError::rejected(&(&rejection).into()))?;
     let model = model_of(known_source);
     let tests = [
         Backtest::new(model.clone(), current),
-        Backtest::new(model, other),
+        Backtest::new(model, changed_settings),
     ];
     let Judged {
         tests,
         since,
         until,
     } = reads.backtest(tests, since).await.map_err(past::problem)?;
-    let [was, would] = &tests;
+    let [actual, simulated] = &tests;
     let is_registered = |address| reads.has_registered(address);
-    let judged = backtested(was.penalties(), would, since, until, Some(&is_registered));
-    respond::json(StatusCode::OK, &judged)
+    let response = backtested(
+        actual.penalties(),
+        simulated,
+        since,
+        until,
+        Some(&is_registered),
+    );
+    respond::json(StatusCode::OK, &response)
 }

@@ -174,30 +174,30 @@ impl ReadContext {
     /// result is cached for a second, so that paging through it causes only one search.
     pub(super) fn search<T: Send + Sync + 'static>(
         self: &Arc<Self>,
-        kept: fn(&App) -> &SearchCache<T>,
-        question: String,
+        cache_of: fn(&App) -> &SearchCache<T>,
+        cache_key: String,
         search: impl FnOnce(&Self) -> Vec<T> + Send + 'static,
     ) -> impl Future<Output = Result<Arc<Vec<T>>, ApiError>> + Send {
-        self.search_for(Duration::from_secs(1), kept, question, search)
+        self.search_for(Duration::from_secs(1), cache_of, cache_key, search)
     }
 
     /// Like [`Self::search`], with another lifetime for the cached result.
     pub(super) async fn search_for<T: Send + Sync + 'static>(
         self: &Arc<Self>,
-        time: Duration,
-        kept: fn(&App) -> &SearchCache<T>,
-        question: String,
+        lifetime: Duration,
+        cache_of: fn(&App) -> &SearchCache<T>,
+        cache_key: String,
         search: impl FnOnce(&Self) -> Vec<T> + Send + 'static,
     ) -> Result<Arc<Vec<T>>, ApiError> {
         let past = self.past.as_ref().map(|past| past.index);
-        let period = u128::from(self.now().nanos()) / time.as_nanos().max(1);
+        let period = u128::from(self.now().nanos()) / lifetime.as_nanos().max(1);
         let context = Arc::clone(self);
         let found = async move {
             let found = tokio::task::spawn_blocking(move || search(&context)).await;
             found.map_err(|_| ApiError::new(Code::Internal, "the list could not be searched"))
         };
-        kept(&self.app)
-            .get(format!("{past:?} {period} {question}"), found)
+        cache_of(&self.app)
+            .get(format!("{past:?} {period} {cache_key}"), found)
             .await
     }
 

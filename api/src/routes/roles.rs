@@ -39,12 +39,12 @@ fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
     for user in accounts.users().filter(|user| rights.sees(user)) {
         *holders.entry(&user.profile.role).or_default() += 1;
     }
-    let shown = |Role {
-                     name,
-                     customer,
-                     privileges,
-                     needs_second_factor,
-                 }| access::Role {
+    let to_response = |Role {
+                           name,
+                           customer,
+                           privileges,
+                           needs_second_factor,
+                       }| access::Role {
         built_in: is_built_in(&name),
         global: GLOBAL_ROLES.contains(&name.as_str()),
         users: holders.get(&name).copied().unwrap_or_default(),
@@ -57,7 +57,7 @@ fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
         .roles()
         .filter(|role| rights.sees_role(role))
         .cloned()
-        .map(shown)
+        .map(to_response)
         .collect()
 }
 

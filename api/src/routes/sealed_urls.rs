@@ -7,25 +7,25 @@ use projections::url::{WebUrl, is_shortened, shortened};
 use crate::app::App;
 use crate::error::ApiError;
 
-/// Whether `typed` is the stored URL, in full or shortened as readers see it. A sealed URL whose
+/// Whether `entered` is the stored URL, in full or shortened as readers see it. A sealed URL whose
 /// key is lost matches nothing, so that it can be set again.
 pub(super) async fn is_same(
     app: &App,
     feed: Option<&Text>,
-    typed: &Text,
-    held: &Text,
+    entered: &Text,
+    stored: &Text,
     sealed: Option<&Sealed>,
 ) -> bool {
-    if typed == held || *typed == shortened(held) {
+    if entered == stored || *entered == shortened(stored) {
         return true;
     }
     let Some(sealed) = sealed else { return false };
-    let whole = app
+    let full_url = app
         .ports
         .secrets
         .open(sealed.clone(), UrlSealed::purpose(feed))
         .await;
-    whole.is_ok_and(|whole| whole == typed.as_bytes())
+    full_url.is_ok_and(|full_url| full_url == entered.as_bytes())
 }
 
 /// Shortens a new URL, and returns the command that has to follow the one that sets it. There is

@@ -46,20 +46,20 @@ async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
     } = call.secret_json().await?;
     let app = Arc::clone(&call.app);
     let address = call.request.address();
-    let arrival = SignInOrigin {
+    let origin = SignInOrigin {
         address,
         host: app.ports.reads.cluster().this,
         at: app.ports.reads.now(),
     };
     let opened = match &email {
-        Some(email) => as_user(&app, email, password, code, arrival).await,
-        None => app.auth.sign_in(password, arrival).await,
+        Some(email) => as_user(&app, email, password, code, origin).await,
+        None => app.auth.sign_in(password, origin).await,
     };
     let OpenedSession {
         cookie,
         key,
         session,
-    } = opened.inspect_err(|error| note_failure(&call, email.as_deref(), arrival, error))?;
+    } = opened.inspect_err(|error| note_failure(&call, email.as_deref(), origin, error))?;
     match email {
         Some(_) => app.sign_ins().accepted += 1,
         None => app.sign_ins().accept(session.record.clone()),
@@ -86,7 +86,7 @@ async fn as_user(
     email: &str,
     password: String,
     code: Option<String>,
-    arrival: SignInOrigin,
+    origin: SignInOrigin,
 ) -> Result<OpenedSession, ApiError> {
     let find = || {
         app.ports
@@ -99,19 +99,19 @@ async fn as_user(
     // Guesses from elsewhere must not keep a user from signing in at the usual address.
     let is_usual = find()
         .and_then(|user| user.signed_in)
-        .is_some_and(|(_, from)| from == arrival.address);
+        .is_some_and(|(_, from)| from == origin.address);
     let account = format!(
         "{} {}",
         if is_usual { "usual" } else { "other" },
         email.trim()
     );
-    app.auth.admit(arrival.address, Some(&account))?;
+    app.auth.admit(origin.address, Some(&account))?;
     credentials::check_host(app).await?;
     let user = find();
     let key = credentials::check_password(app, user.as_ref(), password).await?;
     let (user, password) = user.zip(key).ok_or(Refused::WrongPassword)?;
     // The leader limits wrong codes.
-    credentials::reset_back_off(app, &user, arrival.address, Some(&account));
+    credentials::reset_back_off(app, &user, origin.address, Some(&account));
     let factor = credentials::check_factor(app, &user, code).await?;
     let customers = rate_limited_customers(&user.profile.customers);
     // Open the session first: one that the log has and this host lacks is reported as expired.
@@ -119,7 +119,7 @@ async fn as_user(
         CredentialKind::UserSession,
         &user.profile.email,
         customers,
-        arrival,
+        origin,
     )?;
     let signed = UserSignedIn {
         user: user.person(),
@@ -134,9 +134,9 @@ async fn as_user(
 
 /// Records a failed sign-in. The e-mail address is recorded only for a known user, since an unknown
 /// one may be a mistyped password.
-fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: &ApiError) {
+fn note_failure(call: &Call, email: Option<&str>, origin: SignInOrigin, error: &ApiError) {
     let app = &call.app;
-    let SignInOrigin { address, host, at } = arrival;
+    let SignInOrigin { address, host, at } = origin;
     if error.code() == Code::SecondFactorRequired.text() {
         return;
     }

@@ -43,11 +43,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             .iter()
             .any(|host| host.id == id && host.unknown_since.is_some())
     };
-    open.retain(|began| !is_silent(began.host) || now < began.at.after(LONGEST));
+    open.retain(|sign_in| !is_silent(sign_in.host) || now < sign_in.at.after(LONGEST));
     context.json(&context.view(|views| {
         let items = open
             .iter()
-            .map(|began| open_session(began, current, &views.hosts))
+            .map(|sign_in| open_session(sign_in, current, &views.hosts))
             .collect();
         List::whole(items, views.applied(), now)
     }))
@@ -57,7 +57,7 @@ async fn end_others(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
     let current = current_session(&call)?;
     let mut others = open(&call)?;
-    others.retain(|began| Some(began.session) != current);
+    others.retain(|sign_in| Some(sign_in.session) != current);
     end(call, &others).await
 }
 
@@ -66,7 +66,7 @@ async fn end_one(mut call: Call) -> Result<Response, ApiError> {
     let text = call.path_value("session");
     let found = open(&call)?
         .into_iter()
-        .find(|began| Some(began.session) == CredentialId::parse(text));
+        .find(|sign_in| Some(sign_in.session) == CredentialId::parse(text));
     let found = found.ok_or_else(|| {
         let fault = format!("'{}' is not the id of an open session", text.escape_debug());
         let remedy = "`palisade user sessions` and GET /api/v1/sessions list them";
@@ -78,17 +78,17 @@ async fn end_one(mut call: Call) -> Result<Response, ApiError> {
 /// Ends the chosen sessions. Those of this host end even without a leader. If others are among
 /// them, all end through the log first, so that a refusal ends none.
 async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
-    let this = call.app.ports.reads.cluster().this;
-    let here = Vec::from_iter(
+    let this_host = call.app.ports.reads.cluster().this;
+    let local_sessions = Vec::from_iter(
         chosen
             .iter()
-            .filter(|began| began.host == this)
-            .map(|began| began.session),
+            .filter(|sign_in| sign_in.host == this_host)
+            .map(|sign_in| sign_in.session),
     );
-    if here.len() < chosen.len() {
+    if local_sessions.len() < chosen.len() {
         let write = call.write()?;
         for (position, part) in chosen.chunks(MAX_ENDED_AT_ONCE).enumerate() {
-            let sessions = part.iter().map(|began| began.session).collect();
+            let sessions = part.iter().map(|sign_in| sign_in.session).collect();
             let ended = SessionsEnded {
                 sessions,
                 cause: SessionEnd::Revoked,
@@ -101,7 +101,7 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
         }
     }
     // The newest sessions may not be in the log yet.
-    end_here(&call, &here, SessionEnd::Revoked)?;
+    end_here(&call, &local_sessions, SessionEnd::Revoked)?;
     respond::json(
         StatusCode::OK,
         &access::SessionsEnded {
@@ -136,21 +136,21 @@ pub(super) fn end_here(
 fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
     let app = &call.app;
     let rights = call.rights()?;
-    let this = app.ports.reads.cluster().this;
-    let mut open = app.auth.sessions().live(this, app.clock());
+    let this_host = app.ports.reads.cluster().this;
+    let mut open = app.auth.sessions().live(this_host, app.clock());
     let views = app.ports.reads.views();
-    open.retain(|began| !views.sessions.has_ended(began.session));
+    open.retain(|sign_in| !views.sessions.has_ended(sign_in.session));
     open.extend(
         views
             .sessions
             .open()
-            .filter(|began| began.host != this)
+            .filter(|sign_in| sign_in.host != this_host)
             .cloned(),
     );
-    open.retain(|began| {
-        rights.rules_session_of(&views.accounts, views.sessions.user_of(began.session))
+    open.retain(|sign_in| {
+        rights.rules_session_of(&views.accounts, views.sessions.user_of(sign_in.session))
     });
-    open.sort_by_key(|began| Reverse(began.at));
+    open.sort_by_key(|sign_in| Reverse(sign_in.at));
     Ok(open)
 }
 

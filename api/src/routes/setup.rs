@@ -25,17 +25,17 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_present(&mut call, instead).await?;
     let MachineView { devices, listeners } = call.app.ports.reads.machine().await;
     let remote = call.request.address();
-    let held = context.view(|views| views.held(remote, None, context.now()));
-    let spared = call
+    let rules = context.view(|views| views.held(remote, None, context.now()));
+    let exemption = call
         .app
         .ports
         .reads
         .exemption_of(remote)
-        .map(|spared| spared.by);
+        .map(|exemption| exemption.by);
     context.json(&Setup {
-        caller: caller(remote, &held, &call.request.headers, &devices)
+        caller: caller(remote, &rules, &call.request.headers, &devices)
             .map(|address| address.to_string()),
-        caller_spared: is_spared(&held, spared.as_ref()),
+        caller_spared: is_spared(&rules, exemption.as_ref()),
         devices: devices.into_iter().map(device).collect(),
         listeners: listeners.into_iter().map(listener).collect(),
     })
@@ -77,24 +77,24 @@ fn listener(
 /// never block, and a proxy's.
 fn caller(
     remote: IpAddr,
-    held: &AddressRules,
+    rules: &AddressRules,
     headers: &HeaderMap,
     devices: &[DeviceView],
 ) -> Option<IpAddr> {
     let is_local = devices
         .iter()
         .any(|device| device.addresses.contains(&remote));
-    (held.never.is_none() && !is_proxied(headers) && !is_local).then_some(remote)
+    (rules.never.is_none() && !is_proxied(headers) && !is_local).then_some(remote)
 }
 
 /// Whether an address is exempt from blocks for good. A signed-in caller's exemption ends with the
 /// session.
-fn is_spared(held: &AddressRules, spared: Option<&ExemptReason>) -> bool {
+fn is_spared(rules: &AddressRules, exemption: Option<&ExemptReason>) -> bool {
     let is_listed = matches!(
-        precedence::verdict(held),
+        precedence::verdict(rules),
         Verdict::NeverBlocked(_) | Verdict::Allowed { .. }
     );
-    is_listed || spared.is_some_and(|by| *by != ExemptReason::SignIn)
+    is_listed || exemption.is_some_and(|by| *by != ExemptReason::SignIn)
 }
 
 #[cfg(test)]

@@ -87,9 +87,9 @@ async fn count<T: Serialize>(
         .ask(move |log, filter| log.count_by(filter, by, usize::MAX))
         .await?;
     let total = counts.len();
-    let shown = counts.into_iter().skip(page.skip).take(page.take);
+    let page_counts = counts.into_iter().skip(page.skip).take(page.take);
     context.json(&attacks.list(
-        shown.filter_map(|count| show(count, &attacks.endpoints)),
+        page_counts.filter_map(|count| show(count, &attacks.endpoints)),
         total,
     ))
 }

@@ -27,9 +27,11 @@ pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathV
         method
     };
     let path = path.strip_prefix(PREFIX).unwrap_or_default();
-    let alike = routes().filter(|route| begins_alike(route.path, path));
+    let candidates = routes().filter(|route| begins_alike(route.path, path));
     let mut allowed = Vec::new();
-    for (route, values) in alike.filter_map(|route| Some((route, path_values(route.path, path)?))) {
+    for (route, values) in
+        candidates.filter_map(|route| Some((route, path_values(route.path, path)?)))
+    {
         if route.method == *method {
             return Ok((route, values));
         }

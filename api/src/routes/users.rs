@@ -79,19 +79,19 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
-    let part = composed(&q.to_lowercase());
+    let search_text = composed(&q.to_lowercase());
     let [customer, role] = [customer, role].map(|name| name.as_deref().map(plain_name));
-    let fits = |user: &&User| {
+    let matches_query = |user: &&User| {
         rights.sees(user)
             && customer
                 .as_ref()
                 .is_none_or(|name| rights.reaches(name) && user.profile.customers.contains(name))
             && role.as_ref().is_none_or(|name| user.profile.role == *name)
-            && (composed(&user.profile.email).contains(&part)
-                || composed(&user.person().name.to_lowercase()).contains(&part))
+            && (composed(&user.profile.email).contains(&search_text)
+                || composed(&user.person().name.to_lowercase()).contains(&search_text))
     };
     context.json(&context.view(|views| {
-        let found: Vec<&User> = views.accounts.users().filter(fits).collect();
+        let found: Vec<&User> = views.accounts.users().filter(matches_query).collect();
         let list = call.pages.page(views, now, found, page, |user| user.id);
         list.map(|user| dto::user::user(user, rights, &views.accounts, now))
     }))

@@ -10,15 +10,15 @@ use crate::error::ApiError;
 /// The longest wait: enough to build a template.
 const LONGEST_SECONDS: u64 = 900;
 
-pub(super) fn parse(typed: &str) -> Result<Duration, ApiError> {
-    let seconds = typed
+pub(super) fn parse(text: &str) -> Result<Duration, ApiError> {
+    let seconds = text
         .parse()
         .ok()
         .filter(|seconds| *seconds <= LONGEST_SECONDS);
     let advice = || {
         format!(
             "{} is not a number of seconds up to {LONGEST_SECONDS}",
-            projections::decide::quoted(typed)
+            projections::decide::quoted(text)
         )
     };
     seconds
@@ -26,12 +26,13 @@ pub(super) fn parse(typed: &str) -> Result<Duration, ApiError> {
         .ok_or_else(|| ApiError::invalid_parameter("wait", advice()))
 }
 
-/// Waits until `is_done` returns true, for at most `within`.
-pub(super) async fn until(app: &App, within: Duration, is_done: impl Fn(&ReadModels) -> bool) {
+/// Waits until `is_done` returns true, for at most `max_wait`.
+pub(super) async fn until(app: &App, max_wait: Duration, is_done: impl Fn(&ReadModels) -> bool) {
     let mut applied = app.ports.reads.subscribe();
     let waiting =
         async { while !is_done(&app.ports.reads.views()) && applied.changed().await.is_ok() {} };
-    if !within.is_zero() {
-        let _is_in_the_answer = tokio::time::timeout(within, waiting).await;
+    if !max_wait.is_zero() {
+        // A timeout is no error: the response shows the state that was reached.
+        let _ = tokio::time::timeout(max_wait, waiting).await;
     }
 }

@@ -95,14 +95,14 @@ async fn writes_by_cookie_require_the_csrf_token() {
     let host = Host::start();
     let signed_in = host.signed_in().await;
     let before = host.world.applied();
-    let without = signed_in.clone().without("x-csrf-token");
-    let wrong = without.clone().with(
+    let without_token = signed_in.clone().without("x-csrf-token");
+    let wrong_token = without_token.clone().with(
         "x-csrf-token",
         "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
     );
     let guarded = routes().filter(|route| route.permission != Permission::Public);
     for route in guarded.filter(|route| !route.method.is_safe()) {
-        for client in [&without, &wrong] {
+        for client in [&without_token, &wrong_token] {
             let answer = call(client, route).await;
             assert_eq!(
                 (answer.status, answer.code().as_str()),
@@ -113,7 +113,7 @@ async fn writes_by_cookie_require_the_csrf_token() {
     }
     assert_eq!(host.world.applied(), before, "nothing was written");
     assert_eq!(
-        without.get("/api/v1/summary").await.status,
+        without_token.get("/api/v1/summary").await.status,
         StatusCode::OK,
         "reading needs no token"
     );
@@ -215,25 +215,25 @@ async fn a_password_opens_one_session_despite_parallel_attempts() {
 async fn a_wrong_password_gets_the_same_answer_as_without_a_pending_one() {
     let host = Host::start();
     let attempt = json!({ "password": "00000-00000-00000-00000-00000" });
-    let without = host.client().post("/api/v1/session", &attempt).await;
+    let none_pending = host.client().post("/api/v1/session", &attempt).await;
     host.http_server.issue_one_time_password().unwrap();
-    let with = host.client().post("/api/v1/session", &attempt).await;
-    assert_eq!(with.code(), "wrong_password");
-    let shown = |answer: &Answer| {
+    let one_pending = host.client().post("/api/v1/session", &attempt).await;
+    assert_eq!(one_pending.code(), "wrong_password");
+    let visible_parts = |answer: &Answer| {
         (
             answer.status,
             answer.json()["detail"].clone(),
             answer.json()["title"].clone(),
         )
     };
-    assert_eq!(shown(&with), shown(&without));
+    assert_eq!(visible_parts(&one_pending), visible_parts(&none_pending));
 }
 
 #[tokio::test]
 async fn guessing_is_slowed_down() {
     let host = Host::start();
     let password = host.http_server.issue_one_time_password().unwrap();
-    let mut wrong = 0;
+    let mut wrong_guesses = 0;
     // Each guess makes the next wait longer; a slow machine may hash through the first waits.
     while host
         .client()
@@ -242,10 +242,10 @@ async fn guessing_is_slowed_down() {
         .code()
         == "wrong_password"
     {
-        wrong += 1;
-        assert!(wrong < 10, "{wrong} guesses in a row");
+        wrong_guesses += 1;
+        assert!(wrong_guesses < 10, "{wrong_guesses} guesses in a row");
     }
-    assert!(wrong >= 3, "a person's slips cost nothing");
+    assert!(wrong_guesses >= 3, "a person's slips cost nothing");
     let answer = host
         .client()
         .post("/api/v1/session", &json!({ "password": password }))
@@ -266,10 +266,10 @@ async fn guessing_is_slowed_down() {
 async fn spaces_and_capitals_in_a_password_are_ignored() {
     let host = Host::start();
     let password = host.http_server.issue_one_time_password().unwrap();
-    let typed = format!("  {} ", password.replace('-', " ").to_uppercase());
+    let entered = format!("  {} ", password.replace('-', " ").to_uppercase());
     let answer = host
         .client()
-        .post("/api/v1/session", &json!({ "password": typed }))
+        .post("/api/v1/session", &json!({ "password": entered }))
         .await;
     assert_eq!(answer.status, StatusCode::OK);
 }

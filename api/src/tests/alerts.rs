@@ -189,20 +189,20 @@ async fn alerts_of(client: &Client, kind: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over() {
-    let mut watcher = AlertFixture::start().await;
-    let both = ["pbx1", "bank1"];
+    let mut fixture = AlertFixture::start().await;
+    let both_servers = ["pbx1", "bank1"];
     assert_eq!(
         [
-            watcher.look(0, &both, false),
-            watcher.look(600, &both, false)
+            fixture.look(0, &both_servers, false),
+            fixture.look(600, &both_servers, false)
         ],
         [1, 1]
     );
     assert_eq!(
-        [watcher.look(2, &[], false), watcher.look(2, &[], false)],
+        [fixture.look(2, &[], false), fixture.look(2, &[], false)],
         [2, 2]
     );
-    let ended = alerts_of(&watcher.host.local(), "server-silent").await;
+    let ended = alerts_of(&fixture.host.local(), "server-silent").await;
     assert!(
         ended.len() == 2
             && ended
@@ -213,10 +213,10 @@ async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over(
 
 #[tokio::test]
 async fn the_host_picks_the_alerts_that_a_page_needs() {
-    let mut watcher = AlertFixture::start().await;
-    let provider = watcher.host.local();
-    watcher.look(0, &["pbx1", "bank1"], false);
-    watcher.look(600, &["pbx1"], false);
+    let mut fixture = AlertFixture::start().await;
+    let provider = fixture.host.local();
+    fixture.look(0, &["pbx1", "bank1"], false);
+    fixture.look(600, &["pbx1"], false);
     for (query, expected) in [
         ("per=5000", &["pbx1"][..]),
         ("ended=true", &["bank1"]),
@@ -233,7 +233,7 @@ async fn the_host_picks_the_alerts_that_a_page_needs() {
             .as_array()
             .unwrap()
             .iter()
-            .map(|candidate| candidate["subject"]["name"].as_str().unwrap());
+            .map(|alert| alert["subject"]["name"].as_str().unwrap());
         assert_eq!(Vec::from_iter(names), expected, "{query}");
     }
     let refused = provider.get("/api/v1/alerts?kind=silent").await;
@@ -246,32 +246,32 @@ async fn the_host_picks_the_alerts_that_a_page_needs() {
 
 #[tokio::test]
 async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause() {
-    let mut watcher = AlertFixture::start().await;
+    let mut fixture = AlertFixture::start().await;
     let mails = [(0, true), (3_600, true), (60, false), (60, false)];
     assert_eq!(
-        mails.map(|(seconds, is_explained)| watcher.look(seconds, &["pbx1"], is_explained)),
+        mails.map(|(seconds, is_explained)| fixture.look(seconds, &["pbx1"], is_explained)),
         [0, 0, 0, 1]
     );
 }
 
 #[tokio::test]
 async fn an_alert_that_flaps_stays_open_until_it_is_calm() {
-    let mut watcher = AlertFixture::start().await;
+    let mut fixture = AlertFixture::start().await;
     for _ in 0..50 {
-        watcher.look(10, &["pbx1"], false);
-        watcher.look(10, &[], false);
+        fixture.look(10, &["pbx1"], false);
+        fixture.look(10, &[], false);
     }
     assert_eq!(
-        [watcher.look(880, &[], false), watcher.look(30, &[], false)],
+        [fixture.look(880, &[], false), fixture.look(30, &[], false)],
         [9, 10]
     );
 }
 
 #[tokio::test]
 async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
-    let mut watcher = AlertFixture::start().await;
-    let provider = watcher.host.local();
-    assert_eq!(watcher.look(0, &["pbx1"], false), 1);
+    let mut fixture = AlertFixture::start().await;
+    let provider = fixture.host.local();
+    assert_eq!(fixture.look(0, &["pbx1"], false), 1);
     let id = alerts_of(&provider, "server-silent").await[0]["id"]
         .as_str()
         .unwrap()
@@ -299,15 +299,15 @@ async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
     );
     assert_eq!(
         [
-            watcher.look(60, &[], false),
-            watcher.look(60, &["pbx1"], false)
+            fixture.look(60, &[], false),
+            fixture.look(60, &["pbx1"], false)
         ],
         [1, 1]
     );
     assert_eq!(
         [
-            watcher.look(7_200, &["pbx1"], false),
-            watcher.look(2, &["pbx1"], false)
+            fixture.look(7_200, &["pbx1"], false),
+            fixture.look(2, &["pbx1"], false)
         ],
         [2, 2]
     );
@@ -322,10 +322,10 @@ async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
 
 #[tokio::test]
 async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
-    let mut watcher = AlertFixture::start().await;
-    watcher.look(0, &["pbx1", "bank1"], false);
-    let host = &watcher.host;
-    let gone = {
+    let mut fixture = AlertFixture::start().await;
+    fixture.look(0, &["pbx1", "bank1"], false);
+    let host = &fixture.host;
+    let pool_gone_alert = {
         let compute = &host.world.views().compute;
         let place = &compute.named("pbx1").unwrap().place;
         let alert = AlertTarget::pool(place.host, &place.pool).alert(
@@ -339,23 +339,23 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
         }
     };
     host.world.submit_command(CommandBody::mail(AlertsRaised {
-        alerts: vec![gone],
+        alerts: vec![pool_gone_alert],
         is_silenced: false,
     }));
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let viewer = host.user("noc@a.net", "viewer", &["system"]).await;
     for path in ["alerts?all=true", "phones", "phones?q=1"] {
-        let [for_customer, others] = [&customer, &viewer]
+        let [for_customer, for_viewer] = [&customer, &viewer]
             .map(async |client| client.get(&format!("/api/v1/{path}")).await.body);
         let for_customer = for_customer.await;
-        let others = others.await;
+        let for_viewer = for_viewer.await;
         assert!(
             for_customer.contains("bank1") && !for_customer.contains("pbx1"),
             "{path}: {for_customer}"
         );
         assert!(
-            others.contains("pbx1") && !others.contains("bank"),
-            "{path}: {others}"
+            for_viewer.contains("pbx1") && !for_viewer.contains("bank"),
+            "{path}: {for_viewer}"
         );
     }
     assert_eq!(customer.get("/api/v1/alerts").await.ok()["total"], 2);
@@ -461,12 +461,12 @@ async fn a_servers_output_and_a_command_as_its_check_require_the_right_to_enter_
     let role = json!({ "name": "editor", "privileges": ["vps.read", "vps.edit"] });
     host.local().post("/api/v1/roles", &role).await.ok();
     let editor = host.user("ed@a.net", "editor", &["bank"]).await;
-    let shown = editor.get("/api/v1/vps/bank1").await.ok();
+    let server = editor.get("/api/v1/vps/bank1").await.ok();
     assert_eq!(
-        [&shown["state"], &shown["endings"]["last_output"]],
+        [&server["state"], &server["endings"]["last_output"]],
         [&json!("keeps_ending"), &json!([])]
     );
-    assert_eq!(shown["service"]["phones"], Value::Null);
+    assert_eq!(server["service"]["phones"], Value::Null);
     assert_eq!(
         host.local().get("/api/v1/vps/bank1").await.ok()["endings"]["last_output"][0],
         "a secret"

@@ -97,7 +97,7 @@ const ENTERING: [&str; 11] = [
 fn expected(route: &Route) -> Option<(Outcome, Value)> {
     use Outcome::{Free, ProviderOnly, Refused, Stream};
     let resource = route.path.split('/').nth(1).unwrap();
-    let none = json!({});
+    let empty_body = json!({});
     let enters =
         format!("{:?}", route.permission).contains(&format!("{:?}", Privilege::ServerEnter));
     if OTHER_RESOURCES.contains(&resource) || (route.method == Method::GET && !enters) {
@@ -107,13 +107,13 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         "POST /vps" | "POST /vps/{vps}/clone" | "POST /points/{point}/restore" => {
             (Refused, json!({ "name": "more" }))
         }
-        "POST /vps-imports" | "POST /points/{point}/check" => (Refused, none),
+        "POST /vps-imports" | "POST /points/{point}/check" => (Refused, empty_body),
         "PATCH /vps/{vps}" => (Refused, json!({ "memory_bytes": 1_u64 << 34 })),
         "POST /vps/{vps}/addresses" => (Refused, json!({ "network": "LAN" })),
         "POST /vps/{vps}/snapshots" => (Refused, json!({ "label": "more" })),
         "POST /vps/{vps}/rollback" => (Refused, json!({ "to": "one" })),
         // Nothing is deleted yet. `customers.rs` has the refusal.
-        "POST /deleted-vps/{vps}/undelete" => (Free, none),
+        "POST /deleted-vps/{vps}/undelete" => (Free, empty_body),
         "POST /vps-batches" => (Free, json!({ "action": "restart", "vps": ["bank1"] })),
         "POST /vps/{vps}/start"
         | "POST /vps/{vps}/stop"
@@ -135,8 +135,8 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "PATCH /partitions/{partition}/calls"
         | "POST /partitions/{partition}/blocks/remove"
         | "POST /partitions/{partition}/lists/{list}"
-        | "POST /partitions/{partition}/lists/{list}/remove" => (Free, none),
-        entering if ENTERING.contains(&entering) => (Stream, none),
+        | "POST /partitions/{partition}/lists/{list}/remove" => (Free, empty_body),
+        entering if ENTERING.contains(&entering) => (Stream, empty_body),
         // A customer sees no site here. A site's restore test follows the same rule as a local one.
         "POST /sites/{site}/drill"
         | "POST /vps/{vps}/move"
@@ -158,8 +158,8 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "PATCH /partitions/{partition}"
         | "DELETE /partitions/{partition}"
         | "POST /partitions/{partition}/suspend"
-        | "POST /partitions/{partition}/resume" => (ProviderOnly, none),
-        _ if OF_PROVIDER.contains(&resource) => (ProviderOnly, none),
+        | "POST /partitions/{partition}/resume" => (ProviderOnly, empty_body),
+        _ if OF_PROVIDER.contains(&resource) => (ProviderOnly, empty_body),
         other => panic!("say what `{other}` does for a customer at his quota"),
     })
 }
@@ -197,9 +197,9 @@ fn taken(host: &Host) -> [u64; 5] {
 
 #[tokio::test]
 async fn no_route_gives_a_customer_at_his_quota_more() {
-    let mut all = Vec::from_iter(routes().filter_map(|route| Some((route, expected(route)?))));
+    let mut cases = Vec::from_iter(routes().filter_map(|route| Some((route, expected(route)?))));
     // Requests that free resources come last, and the server's deletion after them.
-    all.sort_by_key(|(route, (outcome, _))| {
+    cases.sort_by_key(|(route, (outcome, _))| {
         (
             *outcome == Outcome::Free,
             route.method == Method::DELETE,
@@ -217,7 +217,7 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
         .to_owned();
     let quota = taken(&host);
     let export = archive("manifest.json", &manifest_of(&host, "bank1"));
-    for (route, (outcome, form)) in all {
+    for (route, (outcome, form)) in cases {
         let values = [
             ("{vps}", "bank1"),
             ("{point}", &point),
@@ -243,24 +243,29 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
                     .await
             }
         };
-        let what = format!("{} {path}: {} {}", route.method, answer.status, answer.body);
+        let description = format!("{} {path}: {} {}", route.method, answer.status, answer.body);
         match outcome {
-            Outcome::Refused => assert_eq!(answer.code(), "quota_exceeded", "{what}"),
+            Outcome::Refused => assert_eq!(answer.code(), "quota_exceeded", "{description}"),
             Outcome::ProviderOnly => {
-                assert!([403, 404].contains(&answer.status.as_u16()), "{what}")
+                assert!(
+                    [403, 404].contains(&answer.status.as_u16()),
+                    "{description}"
+                )
             }
-            Outcome::Free | Outcome::Stream => assert!(!answer.status.is_server_error(), "{what}"),
+            Outcome::Free | Outcome::Stream => {
+                assert!(!answer.status.is_server_error(), "{description}")
+            }
         }
         assert!(
             outcome == Outcome::Free || host.world.views().compute.tasks().count() == tasks,
-            "{what}"
+            "{description}"
         );
         assert!(
             taken(&host)
                 .iter()
                 .zip(quota)
-                .all(|(now, most)| *now <= most),
-            "{what}"
+                .all(|(used, limit)| *used <= limit),
+            "{description}"
         );
         work(&host);
     }
@@ -277,16 +282,19 @@ async fn the_line_of_a_check_needs_the_right_to_enter() {
         )
         .await
         .ok();
-    for (role, shown) in [
+    for (role, expected) in [
         ("partition-admin", "command:ping -pWord"),
         ("viewer", "command:(hidden)"),
     ] {
         let user = host
             .user(&format!("{role}@bank.net"), role, &["bank"])
             .await;
-        let one = user.get("/api/v1/vps/bank1").await.ok();
-        let all = user.get("/api/v1/vps").await.ok();
-        assert_eq!([&one["check"], &all["items"][0]["check"]], [shown; 2]);
+        let server = user.get("/api/v1/vps/bank1").await.ok();
+        let list = user.get("/api/v1/vps").await.ok();
+        assert_eq!(
+            [&server["check"], &list["items"][0]["check"]],
+            [expected; 2]
+        );
     }
     assert!(
         !host

@@ -130,15 +130,15 @@ async fn every_format_keeps_text_as_text_and_pseudonyms_hide_it() {
         }
     }
     let hidden = parse(&export(&local, "pseudonymise=true").await);
-    let of = |action: &str| {
+    let record_of = |action: &str| {
         hidden
             .iter()
             .find(|record| record["action"] == action)
             .unwrap()
     };
     assert_eq!(
-        of("user.add")["targets"][0]["name"],
-        of("address.block")["actor"]["email"]
+        record_of("user.add")["targets"][0]["name"],
+        record_of("address.block")["actor"]["email"]
     );
 }
 
@@ -244,7 +244,7 @@ async fn wrong_parameters_are_refused() {
 async fn a_long_record_is_split_into_syslog_messages_without_loss() {
     let host = start();
     let items: Value = (1..=64)
-        .map(|at| json!({ "network": format!("203.0.113.{at}"), "note": format!("ž{at}") }))
+        .map(|number| json!({ "network": format!("203.0.113.{number}"), "note": format!("ž{number}") }))
         .collect();
     assert!(
         host.local()
@@ -307,7 +307,7 @@ async fn user(host: &Host, email: &str, role: &str, customers: &[&str]) -> Clien
     let user = json!({ "email": email, "role": role, "partitions": customers, "first_name": "Ada", "last_name": "Lovelace" });
     let added = host.local().post("/api/v1/users", &user).await;
     assert!(added.status.is_success(), "{}", added.body);
-    let made = host
+    let created = host
         .local()
         .post(
             &format!("/api/v1/users/{email}/tokens"),
@@ -316,7 +316,7 @@ async fn user(host: &Host, email: &str, role: &str, customers: &[&str]) -> Clien
         .await;
     host.client().with(
         "authorization",
-        &format!("Bearer {}", made.json()["token"].as_str().unwrap()),
+        &format!("Bearer {}", created.json()["token"].as_str().unwrap()),
     )
 }
 

@@ -52,13 +52,13 @@ impl FailoverFixture {
             .await;
         check_answer("Batch", &batch);
         let line = |row: &Value| {
-            let words = [
+            let columns = [
                 &row["vps"]["name"],
                 &row["state"],
                 &row["refusal"]["code"],
                 &row["problem"]["code"],
             ];
-            Vec::from_iter(words.into_iter().filter_map(Value::as_str)).join(" ")
+            Vec::from_iter(columns.into_iter().filter_map(Value::as_str)).join(" ")
         };
         let rows = Vec::from_iter(batch["rows"].as_array().unwrap().iter().map(line));
         format!("{}: {}", batch["state"].as_str().unwrap(), rows.join(", "))
@@ -67,87 +67,91 @@ impl FailoverFixture {
 
 #[tokio::test]
 async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
-    let site = FailoverFixture::start().await;
-    let stop = site
+    let fixture = FailoverFixture::start().await;
+    let stop = fixture
         .order(json!({ "action": "stop", "vps": ["slow", "bare", "busy", "slow"] }))
         .await;
     assert_eq!([&stop["total"], &stop["waiting"]], [3, 3]);
     assert_eq!(
-        site.progress(&stop).await,
+        fixture.progress(&stop).await,
         "running: slow running, bare running, busy running"
     );
-    site.observe("slow", Condition::Stopped(None));
-    site.observe("bare", Condition::Stopped(None));
-    site.post("vps/busy/start", json!({})).await;
+    fixture.observe("slow", Condition::Stopped(None));
+    fixture.observe("bare", Condition::Stopped(None));
+    fixture.post("vps/busy/start", json!({})).await;
     assert_eq!(
-        site.progress(&stop).await,
+        fixture.progress(&stop).await,
         "cancelled: busy cancelled, slow done, bare done"
     );
 
-    let start = site
+    let start = fixture
         .order(json!({ "action": "start", "vps": ["bank2", "slow", "bare"] }))
         .await;
-    site.lead();
-    site.observe(
+    fixture.lead();
+    fixture.observe(
         "slow",
         Condition::Failed(Problem::new(ProblemCode::EngineFailed, "no init")),
     );
     assert_eq!(
-        site.progress(&start).await,
+        fixture.progress(&start).await,
         "running: slow failed engine_failed, bare running, bank2 done"
     );
-    site.lose_host(1);
+    fixture.lose_host(1);
     assert_eq!(
-        site.progress(&start).await,
+        fixture.progress(&start).await,
         "failed: slow failed engine_failed, bare failed host_inactive, bank2 done"
     );
 }
 
 #[tokio::test]
 async fn a_later_order_overrules_a_turn_that_waits() {
-    let site = FailoverFixture::start().await;
-    site.observe("off", Condition::Stopped(None));
-    let start = site
+    let fixture = FailoverFixture::start().await;
+    fixture.observe("off", Condition::Stopped(None));
+    let start = fixture
         .order(json!({ "action": "start", "vps": ["off", "bare", "slow", "busy", "bank2"] }))
         .await;
     for name in ["off", "bare"] {
-        site.post(&format!("vps/{name}/stop"), json!({})).await;
+        fixture.post(&format!("vps/{name}/stop"), json!({})).await;
     }
-    site.post("vps/busy/stop", json!({ "when_idle": true }))
+    fixture
+        .post("vps/busy/stop", json!({ "when_idle": true }))
         .await;
-    site.order(json!({ "action": "stop", "vps": ["slow"] }))
+    fixture
+        .order(json!({ "action": "stop", "vps": ["slow"] }))
         .await;
     assert_eq!(
-        site.progress(&start).await,
+        fixture.progress(&start).await,
         "cancelled: off cancelled, bare cancelled, slow cancelled, busy cancelled, bank2 done"
     );
-    assert_eq!(site.get("vps").await["counts"]["stopped"], 3);
+    assert_eq!(fixture.get("vps").await["counts"]["stopped"], 3);
 }
 
 #[tokio::test]
 async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
-    let site = FailoverFixture::start().await;
-    let batch = site
+    let fixture = FailoverFixture::start().await;
+    let batch = fixture
         .order(
             json!({ "action": "move", "when_idle": false, "vps": ["busy", "slow", "bare", "off", "bank2"] }),
         )
         .await;
     assert_eq!(
-        site.progress(&batch).await,
+        fixture.progress(&batch).await,
         "running: busy running, slow running, bare running, off running, bank2 waiting"
     );
-    site.post(
-        &format!("vps-batches/{}/cancel", batch["id"].as_str().unwrap()),
-        json!({}),
-    )
-    .await;
-    site.finish();
+    fixture
+        .post(
+            &format!("vps-batches/{}/cancel", batch["id"].as_str().unwrap()),
+            json!({}),
+        )
+        .await;
+    fixture.finish();
     assert_eq!(
-        site.progress(&batch).await,
+        fixture.progress(&batch).await,
         "cancelled: bank2 cancelled, busy done, slow done, bare done, off done"
     );
     let host_of = |name| {
-        site.host
+        fixture
+            .host
             .world
             .views()
             .compute
@@ -157,12 +161,12 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
             .host
     };
     assert_eq!(["busy", "off", "bank2"].map(host_of), [A, A, B]);
-    let again = site
+    let again = fixture
         .order(json!({ "action": "move", "to": "pbx-a", "when_idle": false, "vps": ["busy", "bank2"] }))
         .await;
-    site.finish();
+    fixture.finish();
     assert_eq!(
-        site.progress(&again).await,
+        fixture.progress(&again).await,
         "completed: busy done, bank2 done"
     );
     assert_eq!(["busy", "bank2"].map(host_of), [A, A]);
@@ -170,12 +174,14 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
 
 #[tokio::test]
 async fn a_move_that_waits_for_a_call_holds_up_no_other() {
-    let site = FailoverFixture::start().await;
-    site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] }))
+    let fixture = FailoverFixture::start().await;
+    fixture
+        .order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] }))
         .await;
-    site.finish();
+    fixture.finish();
     assert_eq!(
-        site.host
+        fixture
+            .host
             .world
             .views()
             .compute
@@ -188,9 +194,10 @@ async fn a_move_that_waits_for_a_call_holds_up_no_other() {
 
 #[tokio::test]
 async fn copies_share_a_run_and_each_server_has_its_own_result() {
-    let site = FailoverFixture::start().await;
+    let fixture = FailoverFixture::start().await;
     let runs = || {
-        site.host
+        fixture
+            .host
             .world
             .views()
             .compute
@@ -200,47 +207,49 @@ async fn copies_share_a_run_and_each_server_has_its_own_result() {
             .len()
     };
     let before = runs();
-    let batch = site
+    let batch = fixture
         .order(json!({ "action": "replicate", "vps": ["busy", "bank2", "slow", "bare"] }))
         .await;
     assert_eq!(
-        site.progress(&batch).await,
+        fixture.progress(&batch).await,
         "running: bare failed no_job, busy running, bank2 running, slow running"
     );
-    site.end_step("slow", Err(Problem::new(ProblemCode::Missing, "no volume")));
-    site.finish();
+    fixture.end_step("slow", Err(Problem::new(ProblemCode::Missing, "no volume")));
+    fixture.finish();
     assert_eq!(
-        site.progress(&batch).await,
+        fixture.progress(&batch).await,
         "failed: slow failed missing, bare failed no_job, busy done, bank2 done"
     );
     assert_eq!(runs(), before + 1);
 
-    site.post("datasets", json!({ "name": "vault", "pool": "second" }))
+    fixture
+        .post("datasets", json!({ "name": "vault", "pool": "second" }))
         .await;
-    site.post(
-        "schedules",
-        json!({ "name": "nightly", "dataset": "vault", "every_minutes": 1_440 }),
-    )
-    .await;
-    let backup = site
+    fixture
+        .post(
+            "schedules",
+            json!({ "name": "nightly", "dataset": "vault", "every_minutes": 1_440 }),
+        )
+        .await;
+    let backup = fixture
         .order(json!({ "action": "backup", "vps": ["busy", "bare"] }))
         .await;
-    site.finish();
+    fixture.finish();
     assert_eq!(
-        site.progress(&backup).await,
+        fixture.progress(&backup).await,
         "completed: busy done, bare done"
     );
-    assert_eq!(site.get("vps").await["counts"]["no_backup"], 3);
+    assert_eq!(fixture.get("vps").await["counts"]["no_backup"], 3);
 }
 
 #[tokio::test]
 async fn a_customer_orders_and_sees_only_what_is_his() {
-    let site = FailoverFixture::start().await;
-    let customer = site
+    let fixture = FailoverFixture::start().await;
+    let customer = fixture
         .host
         .user("bo@bank.net", "partition-admin", &["bank"])
         .await;
-    let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
+    let viewer = fixture.host.user("vi@bank.net", "viewer", &[]).await;
     for (client, action, name, status) in [
         (&customer, "stop", "busy", 404),
         (&customer, "move", "bank2", 404),
@@ -262,7 +271,7 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
     let repeating = customer.clone().with("idempotency-key", "once");
     let batch = repeating.post(PATH, &stop).await.ok();
     assert_eq!(repeating.post(PATH, &stop).await.ok()["id"], batch["id"]);
-    site.lead();
+    fixture.lead();
     let record = &customer.get("/api/v1/audit").await.ok()["items"][0];
     assert_eq!(
         [&record["action"], &record["actor"]["name"]],
@@ -271,7 +280,7 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
 
     let other = format!(
         "{PATH}/{}",
-        site.order(stop.clone()).await["id"].as_str().unwrap()
+        fixture.order(stop.clone()).await["id"].as_str().unwrap()
     );
     assert_eq!(customer.post(PATH, &stop).await.code(), "list_full");
     assert_eq!(
@@ -295,51 +304,51 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
 
 #[tokio::test]
 async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewers() {
-    let site = FailoverFixture::start().await;
-    let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
-    let operator = site.host.user("op@bank.net", "operator", &[]).await;
+    let fixture = FailoverFixture::start().await;
+    let viewer = fixture.host.user("vi@bank.net", "viewer", &[]).await;
+    let operator = fixture.host.user("op@bank.net", "operator", &[]).await;
     let form = json!({ "action": "update", "vps": ["bank2"], "command": ["upgrade", "--password=hunter22"] });
     assert_eq!(
         operator.post(PATH, &form).await.status,
         StatusCode::FORBIDDEN
     );
-    for (field, value, words) in [
+    for (field, value, expected) in [
         ("command", json!([]), "needs a command"),
         ("command", json!(["x".repeat(20_000)]), "16 KiB"),
         ("packages", json!(true), "leave one out"),
         ("at_once", json!(17), "1 to 16"),
         ("action", json!("stop"), "only for an update"),
     ] {
-        let mut wrong = form.clone();
-        wrong[field] = value;
-        let refusal = site
+        let mut invalid_form = form.clone();
+        invalid_form[field] = value;
+        let refusal = fixture
             .host
             .local()
-            .post(PATH, &wrong)
+            .post(PATH, &invalid_form)
             .await
             .json()
             .to_string();
-        assert!(refusal.contains(words), "{refusal}");
+        assert!(refusal.contains(expected), "{refusal}");
     }
-    let batch = site.order(form).await;
-    assert_eq!(site.progress(&batch).await, "running: bank2 running");
+    let batch = fixture.order(form).await;
+    assert_eq!(fixture.progress(&batch).await, "running: bank2 running");
     let path = format!("{PATH}/{}", batch["id"].as_str().unwrap());
-    let shown = viewer.get(&path).await.ok();
+    let response = viewer.get(&path).await.ok();
     assert_eq!(
-        [&shown["program"], &shown["rows"][0]["update"]["step"]],
+        [&response["program"], &response["rows"][0]["update"]["step"]],
         ["upgrade", "await_idle"]
     );
     let output = format!("{path}/outputs/bank2");
     assert_eq!(
         [
             viewer.get(&output).await.status,
-            site.host.local().get(&output).await.status
+            fixture.host.local().get(&output).await.status
         ],
         [403, 404]
     );
     for list in ["log", "audit"] {
         assert!(
-            !site.get(list).await.to_string().contains("hunter22"),
+            !fixture.get(list).await.to_string().contains("hunter22"),
             "{list}"
         );
     }
@@ -347,14 +356,15 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
 
 #[tokio::test]
 async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_log() {
-    let site = FailoverFixture::start().await;
-    let batch = site
+    let fixture = FailoverFixture::start().await;
+    let batch = fixture
         .order(json!({ "action": "update", "vps": ["bank2"], "packages": true }))
         .await;
     assert_eq!(batch["program"], "apt-get upgrade");
-    assert_eq!(site.progress(&batch).await, "running: bank2 running");
+    assert_eq!(fixture.progress(&batch).await, "running: bank2 running");
     assert!(
-        site.get("audit")
+        fixture
+            .get("audit")
             .await
             .to_string()
             .contains("apt-get upgrade")
@@ -363,13 +373,13 @@ async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_lo
 
 #[tokio::test]
 async fn a_turn_has_the_rights_of_its_own_time() {
-    let site = FailoverFixture::start().await;
-    let customer = site
+    let fixture = FailoverFixture::start().await;
+    let customer = fixture
         .host
         .user("bo@bank.net", "partition-admin", &["bank"])
         .await;
     let stop = json!({ "action": "stop", "vps": ["bank2"] });
-    let by_token = site
+    let by_token = fixture
         .host
         .token(&customer, json!({}))
         .await
@@ -377,30 +387,37 @@ async fn a_turn_has_the_rights_of_its_own_time() {
         .await
         .ok();
     customer.delete("/api/v1/me/tokens").await.ok();
-    assert_eq!(site.progress(&by_token).await, "cancelled: bank2 cancelled");
+    assert_eq!(
+        fixture.progress(&by_token).await,
+        "cancelled: bank2 cancelled"
+    );
     let late = customer.post(PATH, &stop).await.ok();
-    site.host
+    fixture
+        .host
         .local()
         .patch("/api/v1/vps/bank2", &json!({ "partition": "shop" }))
         .await
         .ok();
-    assert_eq!(site.progress(&late).await, "failed: bank2 failed not_found");
-    assert_eq!(site.get("vps/bank2").await["wanted"], "running");
-    site.post("partitions/shop/suspend", json!({})).await;
-    let start = site
+    assert_eq!(
+        fixture.progress(&late).await,
+        "failed: bank2 failed not_found"
+    );
+    assert_eq!(fixture.get("vps/bank2").await["wanted"], "running");
+    fixture.post("partitions/shop/suspend", json!({})).await;
+    let start = fixture
         .order(json!({ "action": "start", "vps": ["bank2"] }))
         .await;
     assert_eq!(
-        site.progress(&start).await,
+        fixture.progress(&start).await,
         "failed: bank2 failed partition_suspended"
     );
 }
 
 #[tokio::test]
 async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() {
-    let site = FailoverFixture::start().await;
-    let id = site.get("vps/busy").await["id"].take();
-    for (form, words) in [
+    let fixture = FailoverFixture::start().await;
+    let id = fixture.get("vps/busy").await["id"].take();
+    for (form, expected) in [
         (
             json!({ "action": "explode", "vps": ["busy"] }),
             "'explode' is not known; use one of start",
@@ -423,12 +440,13 @@ async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() 
             "cuts no call",
         ),
     ] {
-        let said = site.refusal("vps-batches", form).await;
-        assert!(said.contains(words), "{said}");
+        let refusal = fixture.refusal("vps-batches", form).await;
+        assert!(refusal.contains(expected), "{refusal}");
     }
-    site.order(json!({ "action": "start", "vps": vec![&id; MAX_BATCH_SERVERS] }))
+    fixture
+        .order(json!({ "action": "start", "vps": vec![&id; MAX_BATCH_SERVERS] }))
         .await;
-    let order = site
+    let order = fixture
         .host
         .world
         .views()
@@ -447,9 +465,10 @@ async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() 
     )
     .unwrap();
     for _ in 0..70 {
-        site.order(json!({ "action": "start", "vps": ["busy"] }))
+        fixture
+            .order(json!({ "action": "start", "vps": ["busy"] }))
             .await;
-        site.lead();
+        fixture.lead();
     }
-    assert_eq!(site.get("vps-batches").await["total"], 64);
+    assert_eq!(fixture.get("vps-batches").await["total"], 64);
 }

@@ -158,10 +158,13 @@ async fn several_addresses_are_unblocked_in_one_entry() {
     );
 
     let client = host.local();
-    let gone = json!({ "addresses": ["192.0.2.77"] });
-    let answer = client.post("/api/v1/blocks/remove", &gone).await;
-    let none = json!({ "log_index": null, "missing": ["192.0.2.77"] });
-    assert_eq!((answer.status, answer.json()), (StatusCode::OK, none));
+    let not_blocked = json!({ "addresses": ["192.0.2.77"] });
+    let answer = client.post("/api/v1/blocks/remove", &not_blocked).await;
+    let nothing_unblocked = json!({ "log_index": null, "missing": ["192.0.2.77"] });
+    assert_eq!(
+        (answer.status, answer.json()),
+        (StatusCode::OK, nothing_unblocked)
+    );
     for (addresses, field) in [
         (vec!["192.0.2.1", "nonsense"], "addresses[1]"),
         (vec![], "addresses"),

@@ -73,9 +73,9 @@ async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
         .put(GIVEN, &json!({ "names": ["2.bank.example.com"] }))
         .await
         .ok();
-    let seen = customer.get(ALL).await.ok();
+    let list = customer.get(ALL).await.ok();
     assert_eq!(
-        (&seen["total"], &seen["items"][0]["names"]),
+        (&list["total"], &list["items"][0]["names"]),
         (&json!(1), &json!(["2.bank.example.com", "pbx.example.com"]))
     );
 }

@@ -288,14 +288,14 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let limits = json!({ "disk_bytes": 1_u64 << 36, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
     provider.patch("/api/v1/vps/bank1", &limits).await.ok();
-    let wrong = provider
+    let invalid = provider
         .patch(
             "/api/v1/vps/bank1",
             &json!({ "allowed_addresses": ["floating"] }),
         )
         .await;
     assert!(
-        wrong.json()["detail"]
+        invalid.json()["detail"]
             .as_str()
             .unwrap()
             .contains("such as 192.0.2.50")
@@ -310,14 +310,17 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
         &host,
         Report::Filtered(vec![(id, vec![Filtered::Address([10, 1, 0, 78].into())])]),
     );
-    let shown = tenant.get("/api/v1/vps/bank1").await.ok();
-    assert_eq!([&shown["processes"], &shown["swap_bytes"]], [4_096, 0]);
+    let response = tenant.get("/api/v1/vps/bank1").await.ok();
     assert_eq!(
-        shown["allowed_addresses"],
+        [&response["processes"], &response["swap_bytes"]],
+        [4_096, 0]
+    );
+    assert_eq!(
+        response["allowed_addresses"],
         json!(["10.1.0.77", "10.1.9.0/24"])
     );
     assert_eq!(
-        shown["filtered"][0]["remedy"],
+        response["filtered"][0]["remedy"],
         "palisade server set bank1 --allow-address 10.1.0.78"
     );
 
@@ -332,12 +335,15 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
         .patch("/api/v1/partitions/bank", &json!({ "cpus": null }))
         .await
         .ok();
-    let shown = tenant.get("/api/v1/partitions/bank").await.ok();
+    let response = tenant.get("/api/v1/partitions/bank").await.ok();
     assert_eq!(
-        [&shown["quota"]["servers"], &shown["used"]["disk_bytes"]],
+        [
+            &response["quota"]["servers"],
+            &response["used"]["disk_bytes"]
+        ],
         [1, 1_u64 << 36]
     );
-    assert_eq!(shown["set"], json!(["servers"]));
+    assert_eq!(response["set"], json!(["servers"]));
     let refused = tenant
         .post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" }))
         .await;
@@ -462,11 +468,11 @@ async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_firs
         json!(["10.1.0.2", "10.1.0.4", "2001:db8::9"])
     );
 
-    for wrong in [-1.0, 0.001, 1e300] {
-        let refused = local.patch(path, &json!({ "cpus": wrong })).await;
+    for invalid_cpus in [-1.0, 0.001, 1e300] {
+        let refused = local.patch(path, &json!({ "cpus": invalid_cpus })).await;
         assert!(
             refused.json().to_string().contains("such as 2 or 1.5"),
-            "{wrong}"
+            "{invalid_cpus}"
         );
     }
     local.patch(path, &json!({ "cpus": 0 })).await.ok();
@@ -514,7 +520,7 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     host.token(&tenant, json!({})).await;
     host.world.advance(std::time::Duration::from_secs(1));
-    let then = host.world.applied();
+    let past_index = host.world.applied();
     let views = crate::ports::Reads::views(&*host.world).clone();
     let paths = [
         "vps",
@@ -527,7 +533,12 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
     ];
     let mut answers = Vec::new();
     for path in paths {
-        answers.push(local.get(&format!("/api/v1/{path}?at={then}")).await.ok());
+        answers.push(
+            local
+                .get(&format!("/api/v1/{path}?at={past_index}"))
+                .await
+                .ok(),
+        );
         let refusal = if path.starts_with("schedules") {
             "not_found"
         } else {
@@ -535,7 +546,7 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
         };
         assert_eq!(
             tenant
-                .get(&format!("/api/v1/{path}?at={then}"))
+                .get(&format!("/api/v1/{path}?at={past_index}"))
                 .await
                 .code(),
             refusal,
@@ -555,15 +566,18 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
     local.delete("/api/v1/users/bo@a.net").await.ok();
     for (path, answer) in paths.into_iter().zip(answers) {
         assert_eq!(
-            local.get(&format!("/api/v1/{path}?at={then}")).await.ok(),
+            local
+                .get(&format!("/api/v1/{path}?at={past_index}"))
+                .await
+                .ok(),
             answer,
             "{path}"
         );
     }
-    let now = crate::ports::Reads::views(&*host.world).clone();
+    let current_views = crate::ports::Reads::views(&*host.world).clone();
     let changes = crate::offline::changes(
         (&views, views.last_accepted_at()),
-        (&now, now.last_accepted_at()),
+        (&current_views, current_views.last_accepted_at()),
     )
     .unwrap();
     let changes = json!(changes);

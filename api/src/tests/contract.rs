@@ -267,14 +267,14 @@ async fn answers_have_exactly_the_documented_members() {
         "POST /blocks",
     );
     let settings = client.get("/api/v1/settings/firewall").await.json();
-    let judged = client
+    let preview = client
         .post("/api/v1/settings/firewall/preview", &settings)
         .await
         .json();
     check(
         &document,
         &document["components"]["schemas"]["Backtested"],
-        &judged,
+        &preview,
         "POST /settings/firewall/preview",
     );
     let batch = json!({ "items": [{ "address": "192.0.2.10" }, { "address": "192.0.2.11" }] });
@@ -285,8 +285,9 @@ async fn answers_have_exactly_the_documented_members() {
         &written,
         "POST /blocks/batch",
     );
-    let most = &document["components"]["schemas"]["PostBatch"]["properties"]["items"]["maxItems"];
-    assert_eq!(*most, json!(projections::decide::MAX_BATCH));
+    let max_items =
+        &document["components"]["schemas"]["PostBatch"]["properties"]["items"]["maxItems"];
+    assert_eq!(*max_items, json!(projections::decide::MAX_BATCH));
     let several = json!({ "addresses": ["192.0.2.10", "192.0.2.77"] });
     let written = client.post("/api/v1/blocks/remove", &several).await.json();
     check(
@@ -295,9 +296,9 @@ async fn answers_have_exactly_the_documented_members() {
         &written,
         "POST /blocks/remove",
     );
-    let most =
+    let max_items =
         &document["components"]["schemas"]["PostUnblocked"]["properties"]["addresses"]["maxItems"];
-    assert_eq!(*most, json!(projections::decide::MAX_UNBLOCKED));
+    assert_eq!(*max_items, json!(projections::decide::MAX_UNBLOCKED));
 }
 
 /// Validates an answer against the schema of this name.

@@ -228,35 +228,37 @@ async fn no_route_shows_a_customer_anything_of_a_neighbour() {
             .into_iter()
             .flat_map(|client| queries.map(|query| (client, query)))
         {
-            let asked = format!("{path}?{query}");
+            let request = format!("{path}?{query}");
             let answer = client.get(&format!("{path}?{query}")).await;
             let is_foreign = path.contains("shop") || path.contains(STRANGER);
             assert!(
                 !(is_foreign && answer.status.is_success()),
-                "{asked}: {}",
+                "{request}: {}",
                 answer.body
             );
             // A refusal may quote the request.
-            let told = CANARIES
+            let forbidden_texts = CANARIES
                 .iter()
-                .filter(|canary| answer.status.is_success() || !asked.contains(**canary));
+                .filter(|canary| answer.status.is_success() || !request.contains(**canary));
             assert_eq!(
-                told.copied().find(|canary| answer.body.contains(canary)),
+                forbidden_texts
+                    .copied()
+                    .find(|canary| answer.body.contains(canary)),
                 None,
-                "{asked}: {}",
+                "{request}: {}",
                 answer.body
             );
         }
     }
-    let asked = customer
+    let request = customer
         .get(&format!("/api/v1/partitions/bank/ip/{STRANGER}"))
         .await
         .ok();
     assert_eq!(
-        [&asked["outcome"], &asked["cause"]["kind"]],
+        [&request["outcome"], &request["cause"]["kind"]],
         ["blocked", "passwords-elsewhere"]
     );
-    assert!(asked["cause"]["victim"].is_null() && asked["cause"]["count"].is_null());
+    assert!(request["cause"]["victim"].is_null() && request["cause"]["count"].is_null());
 }
 
 #[tokio::test]
@@ -315,7 +317,7 @@ async fn an_unblock_holds_for_one_customer_and_yields_to_the_provider_and_to_new
 #[tokio::test]
 async fn own_lists_have_bounds_and_ends_and_an_allowed_address_is_not_blocked() {
     let (host, customer) = start().await;
-    for (list, form, words) in [
+    for (list, form, expected) in [
         ("allow", json!({ "networks": ["0.0.0.0/0"] }), "0.0.0.0/0"),
         (
             "deny",
@@ -328,7 +330,7 @@ async fn own_lists_have_bounds_and_ends_and_an_allowed_address_is_not_blocked() 
             .post(&format!("/api/v1/partitions/bank/lists/{list}"), &form)
             .await;
         assert!(
-            refused.status == 422 && refused.body.contains(words),
+            refused.status == 422 && refused.body.contains(expected),
             "{form}: {}",
             refused.body
         );

@@ -135,7 +135,7 @@ async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() 
         .ok();
     work(&host);
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
-    let of_both = host.user("it@a.net", "viewer", &["bank", "shop"]).await;
+    let user_of_both = host.user("it@a.net", "viewer", &["bank", "shop"]).await;
     let token = host.token(&customer, json!({})).await;
     let are_on = || {
         ["bank1", "spare"].map(|name| {
@@ -167,7 +167,7 @@ async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() 
             refused.body
         );
     }
-    assert_eq!(of_both.get("/api/v1/vps").await.ok()["total"], 0);
+    assert_eq!(user_of_both.get("/api/v1/vps").await.ok()["total"], 0);
     assert_eq!(read(&host, "partitions/bank").await["reason"], "unpaid");
 
     local
@@ -241,10 +241,10 @@ async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() 
         assert_eq!(read(&host, list).await["total"], 0, "{list}");
     }
     for list in ["vps", "backups", "networks", "users"] {
-        let left = read(&host, list).await;
+        let remaining = read(&host, list).await;
         assert!(
-            left["total"] == 1 && !left.to_string().contains("bank"),
-            "{list}: {left}"
+            remaining["total"] == 1 && !remaining.to_string().contains("bank"),
+            "{list}: {remaining}"
         );
     }
 }
@@ -256,10 +256,10 @@ async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
     let other = host.user("al@shop.net", "partition-admin", &["shop"]).await;
     let started = owner.delete("/api/v1/vps/bank1").await;
     work(&host);
-    let kept = owner.get("/api/v1/deleted-vps").await.ok()["items"][0].take();
+    let deleted_server = owner.get("/api/v1/deleted-vps").await.ok()["items"][0].take();
     assert_eq!(
         owner.get(started.header("location")).await.ok()["kept_until"],
-        kept["until"]
+        deleted_server["until"]
     );
     assert_eq!(other.get("/api/v1/deleted-vps").await.ok()["total"], 0);
     assert_eq!(
@@ -294,5 +294,8 @@ async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
         .await
         .ok();
     work(&host);
-    assert_eq!(owner.get("/api/v1/vps/back").await.ok()["id"], kept["id"]);
+    assert_eq!(
+        owner.get("/api/v1/vps/back").await.ok()["id"],
+        deleted_server["id"]
+    );
 }

@@ -72,12 +72,12 @@ async fn systems_can_be_named_found_renamed_and_unnamed() {
     );
     assert_eq!(client.delete(OFFICE).await.status, StatusCode::OK);
     assert_eq!(items(&client, "endpoints").await.len(), 1);
-    let gone = client.delete(OFFICE).await;
+    let repeated_delete = client.delete(OFFICE).await;
     assert_eq!(
-        (gone.status, gone.code().as_str()),
+        (repeated_delete.status, repeated_delete.code().as_str()),
         (StatusCode::CONFLICT, "not_named")
     );
-    let problem = gone.json();
+    let problem = repeated_delete.json();
     let remedy = "`palisade settings endpoints` lists all names";
     assert_eq!(problem["remedy"], remedy);
     assert_eq!(
@@ -124,31 +124,31 @@ async fn an_attack_has_the_name_of_its_victim_wherever_it_is_shown() {
     let host = Host::start();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let client = host.signed_in().await;
-    let named = |attack: &Value| {
+    let victim_labels = |attack: &Value| {
         (
             attack["victim_name"].clone(),
             attack["victim_customer"].clone(),
         )
     };
     let unnamed = items(&client, "attacks").await;
-    assert_eq!(named(&unnamed[0]), (Value::Null, Value::Null));
+    assert_eq!(victim_labels(&unnamed[0]), (Value::Null, Value::Null));
     name(&client).await;
 
     let office = (json!("Office"), json!("City Bank"));
-    assert_eq!(named(&items(&client, "attacks").await[0]), office);
+    assert_eq!(victim_labels(&items(&client, "attacks").await[0]), office);
     assert_eq!(
-        named(&client.get("/api/v1/summary").await.json()["latest_attacks"][0]),
+        victim_labels(&client.get("/api/v1/summary").await.json()["latest_attacks"][0]),
         office
     );
     assert_eq!(
-        named(&client.get("/api/v1/ip/192.0.2.1").await.json()["attacks"][0]),
+        victim_labels(&client.get("/api/v1/ip/192.0.2.1").await.json()["attacks"][0]),
         office
     );
     let exported = client
         .get("/api/v1/attacks/export?format=json")
         .await
         .json();
-    assert_eq!(named(&exported[0]), office);
+    assert_eq!(victim_labels(&exported[0]), office);
     let csv = client.get("/api/v1/attacks/export").await.body;
     let lines: Vec<&str> = csv.lines().collect();
     assert!(
@@ -160,7 +160,7 @@ async fn an_attack_has_the_name_of_its_victim_wherever_it_is_shown() {
     // Without the office's own name, the network around it names it.
     client.delete(OFFICE).await;
     assert_eq!(
-        named(&items(&client, "attacks").await[0]),
+        victim_labels(&items(&client, "attacks").await[0]),
         (json!("=Rack 35"), Value::Null)
     );
     let csv = client.get("/api/v1/attacks/export").await.body;

@@ -183,12 +183,12 @@ async fn a_restarted_host_catches_up_first_or_says_how_far_it_is_behind() {
             (StatusCode::OK, "12"),
             "{path}"
         );
-        let shown = if path.contains("settings") {
+        let expected = if path.contains("settings") {
             json!(null)
         } else {
             json!(12)
         };
-        assert_eq!(answer.json()["behind"]["entries"], shown, "{path}");
+        assert_eq!(answer.json()["behind"]["entries"], expected, "{path}");
     }
     host.world.lack(12, true);
     let answer = explained(&host, "203.0.113.7").await;
@@ -239,9 +239,9 @@ async fn an_opened_host_says_since_when_and_by_whom() {
         note: Text::new(b"no calls"),
     });
     let answer = explained(&host, "203.0.113.7").await;
-    let begin =
+    let expected_start =
         "This host drops nothing since 2026-01-01 00:00:07 UTC: \"root\" opened it (\"no calls\")";
-    assert!(sentence(&answer).starts_with(begin), "{answer}");
+    assert!(sentence(&answer).starts_with(expected_start), "{answer}");
     assert!(
         sentence(&answer).contains("203.0.113.7 would be blocked until"),
         "{answer}"
@@ -285,9 +285,9 @@ async fn a_blocked_country_is_named_and_known_phones_are_exempt() {
         "{known}"
     );
     host.world.attack("203.0.113.7", b"x", Evidence::Proven);
-    let both = explained(&host, "203.0.113.7").await;
+    let attacker_of_blocked_country = explained(&host, "203.0.113.7").await;
     assert!(
-        sentence(&both).contains("Its country is blocked as well."),
-        "{both}"
+        sentence(&attacker_of_blocked_country).contains("Its country is blocked as well."),
+        "{attacker_of_blocked_country}"
     );
 }

@@ -319,7 +319,7 @@ async fn a_job_keeps_its_failover_settings_until_they_are_changed() {
     fixture
         .post("datasets", json!({ "name": "vault", "pool": "second" }))
         .await;
-    for (mut form, said) in [
+    for (mut form, expected) in [
         (
             json!({ "to": "pbx-a", "failover": "auto" }),
             "manual, automatic, forced",
@@ -333,7 +333,7 @@ async fn a_job_keeps_its_failover_settings_until_they_are_changed() {
         form["name"] = json!("new");
         form["every_minutes"] = json!(60);
         let refusal = fixture.refusal("schedules", form).await;
-        assert!(refusal.contains(said), "{refusal}");
+        assert!(refusal.contains(expected), "{refusal}");
     }
 }
 
@@ -540,10 +540,10 @@ async fn a_token_for_one_customer_neither_sees_nor_moves_the_servers_of_another(
         StatusCode::FORBIDDEN
     );
     fixture.post("hosts/pbx-b/drain", json!({})).await;
-    let shown = narrow.get("/api/v1/hosts/pbx-b/servers").await.ok();
+    let host_servers = narrow.get("/api/v1/hosts/pbx-b/servers").await.ok();
     assert!(
-        shown["here"] == 4 && !shown.to_string().contains("bank"),
-        "{shown}"
+        host_servers["here"] == 4 && !host_servers.to_string().contains("bank"),
+        "{host_servers}"
     );
     fixture.lose_host(0);
     let started = narrow
@@ -585,15 +585,15 @@ async fn a_drain_shows_the_calls_that_it_waits_for_and_alerts_if_a_move_fails() 
     fixture.work();
     fixture.end_step("slow", Ok(Output::Done));
     fixture.work();
-    let shown = fixture.get("hosts/pbx-b/servers").await;
-    check_answer("HostServers", &shown);
+    let host_servers = fixture.get("hosts/pbx-b/servers").await;
+    check_answer("HostServers", &host_servers);
     let row = |row: &Value| json!([row["name"], row["state"], row["to"], row["calls"]]);
     assert_eq!(
-        row(&shown["drain"][0]),
+        row(&host_servers["drain"][0]),
         json!(["busy", "waiting_for_calls", "pbx-a", 2])
     );
     assert_eq!(
-        row(&shown["drain"][1]),
+        row(&host_servers["drain"][1]),
         json!(["slow", "done", "pbx-a", null])
     );
     assert_eq!(fixture.alert("drain-stuck").await, Value::Null);
@@ -628,9 +628,9 @@ async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
         text(&alert["remedy"]).contains("`palisade server takeover --all-of pbx-b`"),
         "{alert}"
     );
-    let shown = fixture.get("vps/busy").await;
-    check_answer("VpsWithUsage", &shown);
-    assert_eq!(shown["failover"]["state"], "waiting");
+    let server = fixture.get("vps/busy").await;
+    check_answer("VpsWithUsage", &server);
+    assert_eq!(server["failover"]["state"], "waiting");
     let customer = fixture
         .host
         .user("bo@a.net", "partition-admin", &["bank"])
@@ -675,10 +675,10 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
     super::mail::set_up(&fixture.host.local()).await;
     fixture.lose_host(600);
     assert_eq!([fixture.look(0), fixture.look(2)], [1, 1]);
-    let held = fixture.alert("failover-held").await;
+    let alert = fixture.alert("failover-held").await;
     assert!(
-        text(&held["text"]).contains("busy, bank2 (its recovery point was 10 min"),
-        "{held}"
+        text(&alert["text"]).contains("busy, bank2 (its recovery point was 10 min"),
+        "{alert}"
     );
     assert_eq!(
         fixture.get("vps/busy").await["failover"]["reason"],
@@ -701,10 +701,10 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
             Err(Problem::new(ProblemCode::Invalid, "no such bridge")),
         );
     }
-    let held = fixture.alert("failover-held").await;
+    let alert = fixture.alert("failover-held").await;
     assert!(
-        text(&held["text"]).contains("the last failover failed: host pbx-a cannot run busy"),
-        "{held}"
+        text(&alert["text"]).contains("the last failover failed: host pbx-a cannot run busy"),
+        "{alert}"
     );
     assert_eq!(
         fixture

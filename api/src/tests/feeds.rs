@@ -129,9 +129,9 @@ async fn a_new_url_is_sealed_and_stays_until_another_is_given() {
     let client = host.local();
     let feed = |url: &str| json!({ "name": "drop", "url": url });
     set_webhook(&host, CHAT).await.ok();
-    let of_webhook = host.world.last_entry();
+    let webhook_entry = host.world.last_entry();
     client.post("/api/v1/feeds", &feed(CHAT)).await.ok();
-    for entry in [of_webhook, host.world.last_entry()] {
+    for entry in [webhook_entry, host.world.last_entry()] {
         let bytes = entry.encode().unwrap();
         let text = String::from_utf8_lossy(&bytes);
         assert!(

@@ -105,8 +105,11 @@ async fn a_network_and_its_servers_show_their_fence_and_a_person_changes_it() {
         fence_of(&fixture, "busy").await,
         json!(["majority", "chosen"])
     );
-    let left = &fixture.get("readiness").await["left_to_majority"][0];
-    assert_eq!(left["command"], "palisade network set LAN --fence gateway");
+    let left_to_majority = &fixture.get("readiness").await["left_to_majority"][0];
+    assert_eq!(
+        left_to_majority["command"],
+        "palisade network set LAN --fence gateway"
+    );
 
     probe(&fixture, A, Some(BridgeFilter::Docker));
     let path = &lan(&fixture).await["paths"][0];
@@ -122,7 +125,7 @@ async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
     arm(&fixture);
     fixture.lose_host(1);
     let id = fixture.host.world.views().compute.named("busy").unwrap().id;
-    for (answer, state, words) in [
+    for (answer, state, expected_start) in [
         (None, "unknown", Some("nobody knows yet")),
         (Some(true), "running", None),
         (
@@ -143,10 +146,10 @@ async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
         let detail = server["failover"]["detail"].as_str();
         assert_eq!(
             detail
-                .zip(words)
-                .map(|(detail, words)| detail.starts_with(words)),
-            words.map(|_| true)
+                .zip(expected_start)
+                .map(|(detail, expected_start)| detail.starts_with(expected_start)),
+            expected_start.map(|_| true)
         );
-        assert_eq!(detail.is_some(), words.is_some());
+        assert_eq!(detail.is_some(), expected_start.is_some());
     }
 }

@@ -20,13 +20,13 @@ async fn an_uploaded_database_is_selected_and_attributed() {
         .send(Method::POST, "/api/v1/geo/database", "a database")
         .await;
     assert_eq!(chosen.status, StatusCode::OK);
-    let shown = client.get("/api/v1/geo").await.json();
-    assert_eq!(shown["database"], chosen.json()["database"]);
+    let geo = client.get("/api/v1/geo").await.json();
+    assert_eq!(geo["database"], chosen.json()["database"]);
     assert_eq!(
-        (&shown["database"]["size"], &shown["database"]["by"]),
+        (&geo["database"]["size"], &geo["database"]["by"]),
         (&json!(10), &json!("administrator"))
     );
-    assert_eq!(shown["attribution"]["text"], "IP Geolocation by DB-IP");
+    assert_eq!(geo["attribution"]["text"], "IP Geolocation by DB-IP");
     assert_eq!(
         client.get("/api/v1/settings/firewall").await.json()["version"],
         0,
@@ -38,17 +38,17 @@ async fn an_uploaded_database_is_selected_and_attributed() {
 async fn a_suspicious_database_needs_confirmation() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let held = client.send(Method::POST, "/api/v1/geo/fetch", "").await;
+    let refused = client.send(Method::POST, "/api/v1/geo/fetch", "").await;
     assert_eq!(
-        (held.status, &held.json()["code"]),
+        (refused.status, &refused.json()["code"]),
         (StatusCode::CONFLICT, &json!("countries_change"))
     );
     assert_eq!(
         client.get("/api/v1/geo").await.json()["database"],
         Value::Null
     );
-    let taken = client
+    let confirmed = client
         .send(Method::POST, "/api/v1/geo/fetch?confirm=true", "")
         .await;
-    assert_eq!(taken.status, StatusCode::OK);
+    assert_eq!(confirmed.status, StatusCode::OK);
 }

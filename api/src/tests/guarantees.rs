@@ -10,10 +10,10 @@ use crate::routes::{PREFIX, routes};
 
 /// The names of an operation's parameters, in lower case.
 fn parameters(document: &Value, operation: &Value) -> Vec<String> {
-    let name = |candidate: &Value| {
-        let parameter = candidate["$ref"]
+    let name = |entry: &Value| {
+        let parameter = entry["$ref"]
             .as_str()
-            .map_or(candidate, |path| document.pointer(&path[1..]).unwrap());
+            .map_or(entry, |path| document.pointer(&path[1..]).unwrap());
         parameter["name"].as_str().unwrap().to_lowercase()
     };
     operation["parameters"]
@@ -35,44 +35,46 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
         .await
         .with("content-type", "application/json")
         .with("if-match", "\"99999\"");
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for (method, path, operation) in operations(&document) {
-        let has = |name: &str| parameters(&document, operation).contains(&name.to_owned());
+        let has_parameter =
+            |name: &str| parameters(&document, operation).contains(&name.to_owned());
         let route = routes()
             .find(|route| route.method.as_str() == method && route.path == path)
             .unwrap();
-        let asked = [PREFIX, &path]
+        let request_path = [PREFIX, &path]
             .concat()
             .replace("{vps}", "pbx1")
             .replace("{partition}", "bank");
-        let asked = asked
+        let request_path = request_path
             .replace("{list}", "deny")
             .replace("{schedule}", "nightly")
             .replace("{user}", "bo@a.net");
         // Phones are live data of the hosts, and are not derived from the log.
-        if has("page") && !path.ends_with("/phones") {
-            assert!(has("as_of"), "{path}");
+        if has_parameter("page") && !path.ends_with("/phones") {
+            assert!(has_parameter("as_of"), "{path}");
             let answer = host
                 .local()
-                .get(&format!("{asked}?as_of={}", host.world.applied()))
+                .get(&format!("{request_path}?as_of={}", host.world.applied()))
                 .await;
-            let lacks_object = asked.contains('{') || path.starts_with("/me/");
+            let lacks_object = request_path.contains('{') || path.starts_with("/me/");
             let is_taken = answer.status == 200 || (answer.status == 404 && lacks_object);
             if !is_taken {
-                wrong.push(format!("{path}: {}", answer.body));
+                failures.push(format!("{path}: {}", answer.body));
             }
         }
-        if has("idempotency-key") && route.takes_if_match() {
-            assert!(has("if-match"), "{method} {path}");
-            let answer = client.send(route.method.clone(), &asked, "{}").await;
+        if has_parameter("idempotency-key") && route.takes_if_match() {
+            assert!(has_parameter("if-match"), "{method} {path}");
+            let answer = client.send(route.method.clone(), &request_path, "{}").await;
             // Rights and the object's existence are checked first.
-            let is_early = answer.status == 403 || (answer.status == 404 && asked.contains('{'));
+            let is_early =
+                answer.status == 403 || (answer.status == 404 && request_path.contains('{'));
             if answer.status != 412 && !is_early {
-                wrong.push(format!("{method} {path}: {}", answer.body));
+                failures.push(format!("{method} {path}: {}", answer.body));
             }
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
 /// A route, and two bodies that both change something.
@@ -199,7 +201,7 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
         )
         .await
         .ok();
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for (method, path, [first, second]) in edits() {
         let read = async || {
             local
@@ -219,13 +221,13 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
         ];
         let [first, second, third] = answers.each_ref().map(|answer| answer.status);
         if !first.is_success() || second != StatusCode::PRECONDITION_FAILED || !third.is_success() {
-            wrong.push((
+            failures.push((
                 path,
                 answers.map(|answer| format!("{} {:.200}", answer.status, answer.body)),
             ));
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
 #[tokio::test]

@@ -98,14 +98,17 @@ async fn a_customer_enters_only_its_own_servers_and_their_backups() {
             );
         }
     }
-    let of_neighbour = backup("pbx1").await;
+    let neighbours_backup = backup("pbx1").await;
     let read = customer
         .get(&format!(
-            "/api/v1/vps/bank1/files?path=/a&from={of_neighbour}"
+            "/api/v1/vps/bank1/files?path=/a&from={neighbours_backup}"
         ))
         .await;
     let replaced = customer
-        .post("/api/v1/vps/bank1/rollback", &json!({ "to": of_neighbour }))
+        .post(
+            "/api/v1/vps/bank1/rollback",
+            &json!({ "to": neighbours_backup }),
+        )
         .await;
     assert_eq!([read.status, replaced.status], [StatusCode::NOT_FOUND; 2]);
 
@@ -196,13 +199,13 @@ async fn a_customer_sees_and_uses_only_the_images_that_are_offered_to_it() {
             .ok();
         work(&host);
     }
-    let seen = customer.get("/api/v1/images").await.ok()["items"].clone();
+    let images = customer.get("/api/v1/images").await.ok()["items"].clone();
     assert_eq!(
         json!([
-            seen[0]["name"],
-            seen[0]["offered_to"],
-            seen[0]["source"],
-            seen[1]
+            images[0]["name"],
+            images[0]["offered_to"],
+            images[0]["source"],
+            images[1]
         ]),
         json!(["shared", ["bank"], null, null])
     );
@@ -243,8 +246,8 @@ async fn each_telephone_system_gets_passwords_of_its_own_which_only_its_creation
             [&created["accounts"][1]["number"], &created["echo_number"]],
             ["101", "600"]
         );
-        passwords.extend([0, 1].map(|place| {
-            created["accounts"][place]["password"]
+        passwords.extend([0, 1].map(|index| {
+            created["accounts"][index]["password"]
                 .as_str()
                 .unwrap()
                 .to_owned()

@@ -9,8 +9,8 @@ use super::failover::FailoverFixture;
 use super::host::Host;
 
 /// Lets accounts work from 192.0.2.`source` at a server.
-async fn work_from(site: &FailoverFixture, source: u8, server: &str, accounts: u8) {
-    let system = site.get(&format!("vps/{server}")).await["address"]
+async fn work_from(fixture: &FailoverFixture, source: u8, server: &str, accounts: u8) {
+    let system = fixture.get(&format!("vps/{server}")).await["address"]
         .as_str()
         .unwrap()
         .parse()
@@ -23,7 +23,7 @@ async fn work_from(site: &FailoverFixture, source: u8, server: &str, accounts: u
         shared_port: None,
         is_trunk: false,
     };
-    site.host.world.observe(CommandBody::Observe(
+    fixture.host.world.observe(CommandBody::Observe(
         KnownSourcesSeen { pairs: vec![pair] }.into(),
     ));
 }
@@ -103,21 +103,22 @@ async fn an_office_or_a_trunk_is_cut_off_only_with_a_confirmation() {
 
 #[tokio::test]
 async fn one_account_is_blocked_at_once_by_its_address_but_not_among_others() {
-    let site = FailoverFixture::start().await;
-    work_from(&site, 31, "bank2", 1).await;
+    let fixture = FailoverFixture::start().await;
+    work_from(&fixture, 31, "bank2", 1).await;
     let pasted = json!({ "items": [{ "network": "192.0.2.31" }, { "network": "192.0.2.66" }] });
     assert!(
-        harm(&site.host, "lists/deny", pasted)
+        harm(&fixture.host, "lists/deny", pasted)
             .await
             .contains("1 working phone at 192.0.2.31")
     );
     let items = json!([{ "address": "192.0.2.31" }, { "address": "192.0.2.66", "confirm": true }]);
     assert!(
-        harm(&site.host, "blocks/batch", json!({ "items": items }))
+        harm(&fixture.host, "blocks/batch", json!({ "items": items }))
             .await
             .contains("1 working phone")
     );
-    site.post("blocks", json!({ "address": "192.0.2.31" }))
+    fixture
+        .post("blocks", json!({ "address": "192.0.2.31" }))
         .await;
 }
 
@@ -150,54 +151,56 @@ async fn calls_are_kept_for_less_time_only_with_a_confirmation() {
         assert!(refused.body.contains(lost), "{}", refused.body);
     }
     assert_eq!(local.get(path).await.ok()["message_days"], 10);
-    let kept = local
+    let confirmed = local
         .patch(
             &format!("{path}?confirm=true"),
             &json!({ "summary_days": 5 }),
         )
         .await
         .ok();
-    assert_eq!(kept["message_days"], 5);
+    assert_eq!(confirmed["message_days"], 5);
 }
 
 #[tokio::test]
 async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() {
-    let site = FailoverFixture::start().await;
-    work_from(&site, 31, "bank2", 2).await;
-    work_from(&site, 32, "busy", 2).await;
+    let fixture = FailoverFixture::start().await;
+    work_from(&fixture, 31, "bank2", 2).await;
+    work_from(&fixture, 32, "busy", 2).await;
     let path = "partitions/bank/lists/deny";
     let denial = |network: &str| json!({ "networks": [network] });
     let outcome = async |address: &str| {
-        site.get(&format!("partitions/bank/ip/{address}")).await["outcome"].clone()
+        fixture.get(&format!("partitions/bank/ip/{address}")).await["outcome"].clone()
     };
-    site.post(path, denial("192.0.2.0/25")).await;
+    fixture.post(path, denial("192.0.2.0/25")).await;
     assert_eq!(
         [outcome("192.0.2.31").await, outcome("192.0.2.32").await],
         ["open", "denied"]
     );
-    site.post(path, denial("192.0.2.32")).await;
+    fixture.post(path, denial("192.0.2.32")).await;
     assert!(
-        harm(&site.host, path, denial("192.0.2.31"))
+        harm(&fixture.host, path, denial("192.0.2.31"))
             .await
             .contains("2 working phones")
     );
-    site.post(&format!("{path}?confirm=true"), denial("192.0.2.31"))
+    fixture
+        .post(&format!("{path}?confirm=true"), denial("192.0.2.31"))
         .await;
     assert_eq!(outcome("192.0.2.31").await, "denied");
 }
 
 #[tokio::test]
 async fn a_suspension_names_the_phones_that_lose_emergency_calls() {
-    let site = FailoverFixture::start().await;
-    work_from(&site, 31, "bank2", 3).await;
-    site.post("partitions/shop/suspend", json!({})).await;
-    let said = harm(&site.host, "partitions/bank/suspend", json!({})).await;
+    let fixture = FailoverFixture::start().await;
+    work_from(&fixture, 31, "bank2", 3).await;
+    fixture.post("partitions/shop/suspend", json!({})).await;
+    let description = harm(&fixture.host, "partitions/bank/suspend", json!({})).await;
     assert_eq!(
-        said,
+        description,
         "that would cut off 3 working phones of bank2, emergency calls included"
     );
     assert_eq!(
-        site.post("partitions/bank/suspend?confirm=true", json!({}))
+        fixture
+            .post("partitions/bank/suspend?confirm=true", json!({}))
             .await["state"],
         "suspended"
     );
@@ -227,19 +230,20 @@ async fn sip_ports_that_leave_out_those_in_use_require_a_confirmation() {
 
 #[tokio::test]
 async fn a_failback_of_a_host_names_the_servers_that_were_moved_on_purpose() {
-    let site = FailoverFixture::start().await;
-    site.post(
-        "vps/bare/move",
-        json!({ "to": "pbx-a", "when_idle": false }),
-    )
-    .await;
-    site.work();
+    let fixture = FailoverFixture::start().await;
+    fixture
+        .post(
+            "vps/bare/move",
+            json!({ "to": "pbx-a", "when_idle": false }),
+        )
+        .await;
+    fixture.work();
     assert!(
-        harm(&site.host, "hosts/pbx-b/failback", json!({}))
+        harm(&fixture.host, "hosts/pbx-b/failback", json!({}))
             .await
             .contains("also move bare back")
     );
-    let started = site
+    let started = fixture
         .post("hosts/pbx-b/failback?confirm=true", json!({}))
         .await;
     assert_eq!(started["tasks"][0]["vps"]["name"], "bare");
@@ -247,23 +251,23 @@ async fn a_failback_of_a_host_names_the_servers_that_were_moved_on_purpose() {
 
 #[tokio::test]
 async fn a_lower_retention_counts_the_backups_that_it_erases() {
-    let site = FailoverFixture::start().await;
+    let fixture = FailoverFixture::start().await;
     let dataset =
         json!({ "name": "cloud", "restic": "/srv/restic", "keep_last": 3, "with_state": false });
-    site.post("datasets", dataset).await;
-    site.work();
+    fixture.post("datasets", dataset).await;
+    fixture.work();
     let job =
         json!({ "name": "nightly", "dataset": "cloud", "every_minutes": 1_440, "vps": ["bare"] });
-    site.post("schedules", job).await;
-    site.work();
+    fixture.post("schedules", job).await;
+    fixture.work();
     for _ in 0..5 {
-        site.post("schedules/nightly/runs", json!({})).await;
-        site.work();
+        fixture.post("schedules/nightly/runs", json!({})).await;
+        fixture.work();
     }
-    let local = site.host.local();
+    let local = fixture.host.local();
     let path = "/api/v1/datasets/cloud";
     local.patch(path, &json!({ "keep_last": 4 })).await.ok();
-    site.work();
+    fixture.work();
     let refused = local.patch(path, &json!({ "keep_last": 1 })).await;
     assert_eq!(refused.json()["harm"], "that would erase 2 backups of bare");
     local

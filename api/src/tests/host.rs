@@ -187,7 +187,7 @@ impl Client {
     }
 
     pub(super) fn without(mut self, name: &str) -> Self {
-        self.headers.retain(|(held, _)| held != name);
+        self.headers.retain(|(header_name, _)| header_name != name);
         self
     }
 

@@ -293,7 +293,7 @@ fn host_with_few_slots() -> Host {
 async fn one_address_cannot_take_every_connection() {
     let host = host_with_few_slots();
     let stranger = host.client().elsewhere(2);
-    let _held = [stranger.connect().await, stranger.connect().await];
+    let _open_connections = [stranger.connect().await, stranger.connect().await];
     assert!(
         stranger.connect().await.read_u8().await.is_err(),
         "closed at once"
@@ -311,12 +311,12 @@ async fn one_address_cannot_take_every_connection() {
 #[tokio::test]
 async fn a_proxy_on_this_machine_does_not_lock_out_the_command_line() {
     let host = host_with_few_slots();
-    let mut held = Vec::new();
+    let mut connections = Vec::new();
     for _ in 0..5 {
-        held.push(host.client().connect().await);
+        connections.push(host.client().connect().await);
     }
     assert!(
-        held[2].read_u8().await.is_err(),
+        connections[2].read_u8().await.is_err(),
         "the oldest silent one makes room"
     );
     let metrics = host.local().get("/metrics").await.body;
@@ -345,8 +345,8 @@ async fn the_server_stops_with_open_streams() {
 
 #[tokio::test]
 async fn plain_http_works_on_loopback_only() {
-    let on = "192.0.2.1:8443".parse().unwrap();
-    let refused = crate::tls::acceptor(&Transport::PlainOnLoopback, on)
+    let address = "192.0.2.1:8443".parse().unwrap();
+    let refused = crate::tls::acceptor(&Transport::PlainOnLoopback, address)
         .err()
         .unwrap();
     assert_eq!(
@@ -370,14 +370,14 @@ mod tls {
     use super::*;
 
     fn secure(limits: Limits) -> (Host, TlsConnector) {
-        let made = rcgen::generate_simple_self_signed(vec!["pbx.example".to_owned()]).unwrap();
+        let generated = rcgen::generate_simple_self_signed(vec!["pbx.example".to_owned()]).unwrap();
         let transport = Transport::Tls {
-            certificates_pem: made.cert.pem().into_bytes(),
-            key_pem: made.signing_key.serialize_pem().into_bytes(),
+            certificates_pem: generated.cert.pem().into_bytes(),
+            key_pem: generated.signing_key.serialize_pem().into_bytes(),
         };
         let host = Host::start_with(transport, limits, vec![]);
         let mut roots = RootCertStore::empty();
-        roots.add(made.cert.der().clone()).unwrap();
+        roots.add(generated.cert.der().clone()).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

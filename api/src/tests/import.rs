@@ -52,13 +52,13 @@ async fn a_dry_run_compares_a_file_with_the_list() {
         })
     );
     assert_eq!(host.world.applied(), before, "a dry run writes nothing");
-    let named: Vec<Value> = dry.json()["left_out"]
+    let left_out_lines: Vec<Value> = dry.json()["left_out"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|left| left["line"].clone())
+        .map(|row| row["line"].clone())
         .collect();
-    assert_eq!(json!(named), json!([4, 5, 6, 7, 8]));
+    assert_eq!(json!(left_out_lines), json!([4, 5, 6, 7, 8]));
 
     let done = import(&client, "deny/import?dry_run=false", "text/plain", file).await;
     assert_eq!(
@@ -152,9 +152,9 @@ async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
     let host = Host::start();
     let client = host.local();
     let file = "10.0.0.0/8\n203.0.113.7/24\n192.0.2.4 - 192.0.2.9\n";
-    let asked = import(&client, "deny/import?dry_run=false", "text/plain", file).await;
+    let unconfirmed = import(&client, "deny/import?dry_run=false", "text/plain", file).await;
     assert_eq!(
-        (&asked.json()["doubtful"], &asked.json()["form"]),
+        (&unconfirmed.json()["doubtful"], &unconfirmed.json()["form"]),
         (&json!(2), &json!("plain text"))
     );
     assert_eq!(
@@ -175,7 +175,7 @@ async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
         .await;
         assert_eq!(answer.json()["new"], new, "{query}");
     }
-    let typed = import(
+    let plain_import = import(
         &client,
         "allow/import?dry_run=true&plain=true",
         "text/plain",
@@ -183,7 +183,7 @@ async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
     )
     .await;
     assert_eq!(
-        counts(&typed),
+        counts(&plain_import),
         json!({ "lines": 3, "new": 1, "doubtful": 1, "invalid": 1 })
     );
 }
@@ -214,13 +214,13 @@ async fn no_note_keeps_an_address_from_the_list() {
 async fn a_repeated_import_takes_effect_once() {
     let host = Host::start();
     let client = host.local().with("idempotency-key", "key-1");
-    let most = 2 * MAX_LISTED + 10;
-    let file: String = (0..most)
+    let entry_count = 2 * MAX_LISTED + 10;
+    let file: String = (0..entry_count)
         .map(|number| format!("10.{}.{}.0/24\n", number / 256, number % 256))
         .collect();
     let before = host.world.applied().get();
     let done = import(&client, "allow/import?dry_run=false", "text/plain", &file).await;
-    assert_eq!(counts(&done)["new"], most);
+    assert_eq!(counts(&done)["new"], entry_count);
     assert_eq!(
         host.world.applied().get() - before,
         3,
@@ -229,11 +229,11 @@ async fn a_repeated_import_takes_effect_once() {
     // A removed entry stays removed when the same request is repeated; a new request adds it again.
     client.delete("/api/v1/lists/allow/10.0.7.0%2F24").await;
     let rows = export(&client, "allow/export").await.lines().count();
-    assert_eq!(rows, most - 1);
+    assert_eq!(rows, entry_count - 1);
     import(&client, "allow/import?dry_run=false", "text/plain", &file).await;
     assert_eq!(
         export(&client, "allow/export").await.lines().count(),
-        most - 1
+        entry_count - 1
     );
     import(
         &host.local(),
@@ -242,7 +242,10 @@ async fn a_repeated_import_takes_effect_once() {
         &file,
     )
     .await;
-    assert_eq!(export(&client, "allow/export").await.lines().count(), most);
+    assert_eq!(
+        export(&client, "allow/export").await.lines().count(),
+        entry_count
+    );
 }
 
 #[tokio::test]
@@ -260,7 +263,7 @@ async fn oversized_files_are_refused_with_a_reason() {
     };
     let long: String = (0..=MAX_ALLOWED).map(number).collect();
     let many = "#\n".repeat(1_000_001);
-    for (file, said) in [
+    for (file, expected) in [
         (&long, "more than 65536 networks"),
         (&many, "more than 1000000 lines"),
     ] {
@@ -270,14 +273,17 @@ async fn oversized_files_are_refused_with_a_reason() {
             (StatusCode::PAYLOAD_TOO_LARGE, "body_too_large")
         );
         assert!(
-            refused.json()["detail"].as_str().unwrap().contains(said),
+            refused.json()["detail"]
+                .as_str()
+                .unwrap()
+                .contains(expected),
             "{}",
             refused.body
         );
     }
-    let most = long.rsplit_once("\n10.").unwrap().0;
+    let largest_file = long.rsplit_once("\n10.").unwrap().0;
     assert_eq!(
-        counts(&import(&client, path, "text/plain", most).await)["new"],
+        counts(&import(&client, path, "text/plain", largest_file).await)["new"],
         MAX_ALLOWED
     );
     let full = import(&client, path, "text/plain", "192.0.2.1\n").await;

@@ -24,24 +24,24 @@ async fn a_licence_is_applied_audited_and_removed() {
     assert_eq!(client.get(PATH).await.ok()["license"], Value::Null);
     let body = json!({ "file": file("D14D7D0E", START) });
     let applied = client.put(PATH, &body).await.ok();
-    let shown = client.get(PATH).await.ok();
+    let current = client.get(PATH).await.ok();
     assert_eq!(
         (&applied["license"], &applied["changed"]),
-        (&shown["license"], &json!(true))
+        (&current["license"], &json!(true))
     );
     assert_eq!(
-        (&shown["license"]["host_limit"], &shown["license"]["by"]),
+        (&current["license"]["host_limit"], &current["license"]["by"]),
         (&json!(4), &json!("ana@a.net"))
     );
     assert_eq!(client.put(PATH, &body).await.ok()["changed"], false);
     client.delete(PATH).await.ok();
     assert_eq!(client.delete(PATH).await.code(), "no_license");
     host.world.advance(DAY);
-    let then = client
+    let past = client
         .get(&format!("{PATH}?at={}", applied["log_index"]))
         .await
         .ok();
-    assert_eq!(then["license"], shown["license"]);
+    assert_eq!(past["license"], current["license"]);
     let records = client.get("/api/v1/audit").await.ok();
     let sentence = |action: &str| {
         let found = records["items"]
@@ -51,8 +51,12 @@ async fn a_licence_is_applied_audited_and_removed() {
             .find(|record| record["action"] == action);
         found.unwrap()["sentence"].as_str().unwrap().to_owned()
     };
-    let told = r#"User "ana@a.net" applied licence "D14D7D0E" of "Example" for 4 hosts until "#;
-    assert!(sentence("license.apply").starts_with(told), "{records}");
+    let expected_start =
+        r#"User "ana@a.net" applied licence "D14D7D0E" of "Example" for 4 hosts until "#;
+    assert!(
+        sentence("license.apply").starts_with(expected_start),
+        "{records}"
+    );
     assert_eq!(
         sentence("license.remove"),
         r#"User "ana@a.net" removed licence "D14D7D0E"."#

@@ -86,9 +86,9 @@ async fn entries_can_be_added_changed_and_removed() {
         networks(&rows(&client, "deny").await),
         ["2001:db8:bad::/48"]
     );
-    let gone = client.delete(path).await;
+    let repeated_delete = client.delete(path).await;
     assert_eq!(
-        (gone.status, gone.code().as_str()),
+        (repeated_delete.status, repeated_delete.code().as_str()),
         (StatusCode::CONFLICT, "not_on_list")
     );
     assert_eq!(
@@ -130,14 +130,14 @@ async fn several_entries_are_removed_together_or_not_at_all() {
     assert_eq!(rows(&client, "deny").await.len(), 3);
 
     let before = host.world.applied();
-    let gone = client
+    let removed = client
         .post(
             path,
             &json!({ "items": items(&["192.0.2.7", "2001:db8::/32"]) }),
         )
         .await;
     assert_eq!(
-        (gone.status, &gone.json()["log_index"]),
+        (removed.status, &removed.json()["log_index"]),
         (StatusCode::OK, &json!(before.next().get()))
     );
     assert_eq!(networks(&rows(&client, "deny").await), ["203.0.113.0/24"]);

@@ -364,10 +364,10 @@ async fn a_client_that_reads_nothing_is_disconnected() {
         "the stream has begun"
     );
     host.world.until_no_reader().await;
-    let mut taken = Vec::new();
-    drop(stream.read_to_end(&mut taken).await);
+    let mut received = Vec::new();
+    drop(stream.read_to_end(&mut received).await);
     assert!(
-        !taken.ends_with(b"0\r\n\r\n"),
+        !received.ends_with(b"0\r\n\r\n"),
         "the connection was cut, the stream did not end"
     );
 }

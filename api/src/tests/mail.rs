@@ -130,7 +130,7 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
 async fn wrong_values_are_quoted_with_a_right_form() {
     let host = Host::with_customers().await;
     let server = with(server(), "password", json!("secret"));
-    for (path, body, words) in [
+    for (path, body, expected) in [
         (
             "/mail/server",
             with(server.clone(), "host", json!("smtp://a.net")),
@@ -174,7 +174,7 @@ async fn wrong_values_are_quoted_with_a_right_form() {
     ] {
         let refused = put(&host.local(), path, &body).await;
         assert!(
-            refused.status == 422 && refused.body.contains(words),
+            refused.status == 422 && refused.body.contains(expected),
             "{body}: {}",
             refused.body
         );
@@ -187,9 +187,9 @@ async fn only_the_privilege_for_mail_moves_the_links() {
     let role = json!({ "name": "tuner", "privileges": ["sip.read", "settings.edit"] });
     host.local().post("/api/v1/roles", &role).await.ok();
     let tuner = host.user("ana@a.net", "tuner", &["system"]).await;
-    let mut shown = tuner.get("/api/v1/notifications").await.ok();
-    shown["daily_at"] = json!("6:30");
-    put(&tuner, "/notifications", &shown).await.ok();
+    let mut settings = tuner.get("/api/v1/notifications").await.ok();
+    settings["daily_at"] = json!("6:30");
+    put(&tuner, "/notifications", &settings).await.ok();
     assert_eq!(
         tuner.get("/api/v1/notifications").await.ok()["daily_at"],
         "06:30"

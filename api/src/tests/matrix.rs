@@ -183,7 +183,7 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
         Some(403)
     } else {
         // These paths name nothing of the caller.
-        let of_servers = [
+        let server_path_parts = [
             "{vps}",
             "{task}",
             "/vps-batches/",
@@ -192,10 +192,10 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
             "{dataset}",
             "/holdings",
         ];
-        let of_hosts = [
+        let host_subpaths = [
             "load", "history", "servers", "drain", "undrain", "takeover", "failback",
         ];
-        let removed = [
+        let deletable_paths = [
             "/networks/{name}",
             "/images/{image}",
             "/alerts/{alert}/silence",
@@ -213,13 +213,13 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
             || path.starts_with("/certificates/")
             || path.starts_with("/removed-partitions/")
             || is_of_protection(route)
-            || of_servers.iter().any(|name| path.contains(name))
+            || server_path_parts.iter().any(|name| path.contains(name))
             || (path.contains("{site}") && route.method != Method::PUT)
-            || (route.method == Method::DELETE && removed.contains(&path))
+            || (route.method == Method::DELETE && deletable_paths.contains(&path))
             || (route.method == Method::PATCH && path == "/networks/{name}")
             || path
                 .strip_prefix("/hosts/{host}/")
-                .is_some_and(|part| of_hosts.contains(&part))
+                .is_some_and(|part| host_subpaths.contains(&part))
             || [
                 "/sessions/{session}",
                 "/feeds/{feed}/refresh",

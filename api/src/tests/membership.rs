@@ -36,12 +36,12 @@ async fn a_token_can_be_issued_listed_and_revoked() {
 async fn invalid_fields_are_named() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let mut wrong = token('a', 900);
-    wrong["verifier"] = json!("0f");
+    let mut short_verifier = token('a', 900);
+    short_verifier["verifier"] = json!("0f");
     for (body, field) in [
         (token('x', 900), "id"),
         (token('a', 901), "seconds"),
-        (wrong, "verifier"),
+        (short_verifier, "verifier"),
     ] {
         let refused = client.post("/api/v1/join-tokens", &body).await;
         assert_eq!(
@@ -83,10 +83,13 @@ async fn any_host_can_be_excluded_from_protection_and_included_again() {
         );
     }
     let explained = client.get("/api/v1/ip/203.0.113.7").await.json();
-    let begin = "This host drops nothing since 2026-01-01 00:00:00 UTC: administrator \"administrator\" excluded it \
+    let expected_start = "This host drops nothing since 2026-01-01 00:00:00 UTC: administrator \"administrator\" excluded it \
                  from protection (\"repairs\"). 203.0.113.7 would be blocked";
     assert!(
-        explained["sentence"].as_str().unwrap().starts_with(begin),
+        explained["sentence"]
+            .as_str()
+            .unwrap()
+            .starts_with(expected_start),
         "{explained}"
     );
     assert_eq!(
@@ -106,12 +109,12 @@ async fn any_host_can_be_excluded_from_protection_and_included_again() {
 async fn a_mode_that_cannot_be_set_is_refused() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let wrong = client
+    let refused = client
         .put("/api/v1/hosts/1/mode", &json!({ "mode": "off" }))
         .await
         .json();
     assert_eq!(
-        (&wrong["field"], &wrong["detail"]),
+        (&refused["field"], &refused["detail"]),
         (
             &json!("mode"),
             &json!("mode: 'off' is not a mode; use block or watch")
@@ -132,17 +135,17 @@ async fn a_mode_that_cannot_be_set_is_refused() {
 async fn authorities_can_be_made_listed_and_retired() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let made = client.post("/api/v1/authorities", &json!({})).await;
+    let created = client.post("/api/v1/authorities", &json!({})).await;
     assert_eq!(
-        (made.status, &made.json()["authority"]),
+        (created.status, &created.json()["authority"]),
         (StatusCode::CREATED, &json!("02".repeat(32)))
     );
-    let shown = client.get("/api/v1/cluster").await.json();
+    let cluster = client.get("/api/v1/cluster").await.json();
     assert_eq!(
-        shown["authorities"],
+        cluster["authorities"],
         json!(["01".repeat(32), "02".repeat(32)])
     );
-    assert_eq!(shown["hosts"][0]["authority"], "01".repeat(32));
+    assert_eq!(cluster["hosts"][0]["authority"], "01".repeat(32));
     let unknown = client
         .delete(&format!("/api/v1/authorities/{}", "03".repeat(32)))
         .await;

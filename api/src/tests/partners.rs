@@ -182,7 +182,7 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
         "It is the address of this cluster's virtual server \"pbx1\".",
     )
     .await;
-    let around = json!({ "items": [{ "network": "10.1.0.0/23" }] });
+    let enclosing_network = json!({ "items": [{ "network": "10.1.0.0/23" }] });
     let block = json!({ "address": address });
     let file = client.clone().with("content-type", "text/plain");
     for refused in [
@@ -196,7 +196,7 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
         client
             .put(&format!("/api/v1/lists/deny/{address}"), &json!({}))
             .await,
-        client.post("/api/v1/lists/deny", &around).await,
+        client.post("/api/v1/lists/deny", &enclosing_network).await,
         file.send(
             Method::POST,
             "/api/v1/lists/deny/import?dry_run=false&doubtful=true",
@@ -224,7 +224,10 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
     // An allowance keeps the server in service, so its removal is the change that needs confirm.
     let allowance = "/api/v1/lists/allow/10.1.0.0%2F24";
     client.put(allowance, &json!({})).await.ok();
-    client.post("/api/v1/lists/deny", &around).await.ok();
+    client
+        .post("/api/v1/lists/deny", &enclosing_network)
+        .await
+        .ok();
     assert_eq!(client.delete(allowance).await.code(), "would_lock_out");
     client
         .delete(&format!("{allowance}?confirm=true"))
@@ -263,8 +266,8 @@ async fn an_import_leaves_known_sources_out_even_if_it_is_confirmed() {
     assert_eq!([&imported["new"], &imported["never_block"]], [2, 2]);
     let now = host.world.now();
     let drops = |last: u8| {
-        let held = host.world.views().held([192, 0, 2, last].into(), None, now);
-        projections::decide::precedence::verdict(&held).drops()
+        let entries = host.world.views().held([192, 0, 2, last].into(), None, now);
+        projections::decide::precedence::verdict(&entries).drops()
     };
     assert_eq!(
         [31, 32, 33, 34, 66].map(drops),

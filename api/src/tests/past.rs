@@ -91,11 +91,11 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
         .await;
     host.world.advance(Duration::from_secs(60));
     let index = host.world.applied().to_string();
-    let mut then = Vec::new();
+    let mut earlier = Vec::new();
     for path in SHOWN {
-        then.push(shown(&client, path, "").await);
+        earlier.push(shown(&client, path, "").await);
     }
-    let time = then[0]["now"].as_str().unwrap().to_owned();
+    let time = earlier[0]["now"].as_str().unwrap().to_owned();
 
     host.world.advance(Duration::from_secs(1));
     for number in 4..=9 {
@@ -146,24 +146,24 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
     });
     host.world.advance(Duration::from_secs(600));
 
-    for (path, then) in SHOWN.into_iter().zip(&then) {
+    for (path, earlier) in SHOWN.into_iter().zip(&earlier) {
         assert_eq!(
             shown(&client, path, &time).await,
-            *then,
+            *earlier,
             "{path} at that time"
         );
         assert_ne!(
             shown(&client, path, "").await,
-            *then,
+            *earlier,
             "{path} is another now, or the test shows nothing"
         );
         let mut by_index = shown(&client, path, &index).await;
         // The time of an entry is when it was accepted, a little earlier.
         if let Some(now) = by_index.get_mut("now") {
-            *now = then["now"].clone();
+            *now = earlier["now"].clone();
         }
         if path != "summary" {
-            assert_eq!(by_index, *then, "{path} at that entry");
+            assert_eq!(by_index, *earlier, "{path} at that entry");
         }
     }
     let file = client
@@ -206,7 +206,7 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
 async fn invalid_times_are_refused_with_the_valid_range() {
     let host = Host::start();
     let client = host.local();
-    for (query, says) in [
+    for (query, expected) in [
         ("blocks?at=99", "this host has applied entry 2"),
         (
             "blocks?at=2100-01-01T00:00:00Z",
@@ -227,6 +227,6 @@ async fn invalid_times_are_refused_with_the_valid_range() {
             (StatusCode::BAD_REQUEST, "invalid_parameter"),
             "{query}"
         );
-        assert!(answer.body.contains(says), "{query}: {}", answer.body);
+        assert!(answer.body.contains(expected), "{query}: {}", answer.body);
     }
 }

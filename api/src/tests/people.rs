@@ -21,9 +21,9 @@ type SecretFuture<T> = Pin<Box<dyn Future<Output = Result<T, SecretError>> + Sen
 
 impl Secrets for FakeSecrets {
     fn seal(&self, secret: Vec<u8>, purpose: String) -> SecretFuture<Sealed> {
-        let mut held = self.0.lock().unwrap();
-        let key = SecretId::new([u8::try_from(held.len()).unwrap(); 16]);
-        held.push((secret, purpose));
+        let mut secrets = self.0.lock().unwrap();
+        let key = SecretId::new([u8::try_from(secrets.len()).unwrap(); 16]);
+        secrets.push((secret, purpose));
         Box::pin(async move {
             Ok(Sealed {
                 key,

@@ -15,8 +15,8 @@ const PORTS: &str = "/api/v1/vps/bank1/ports";
 async fn a_customer_sees_what_strangers_reach_and_restricts_it() {
     let host = host().await;
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
-    let exposed = |shown: &Value| {
-        let ports = shown["visits"]["ports"].as_array().unwrap().iter();
+    let exposed = |answer: &Value| {
+        let ports = answer["visits"]["ports"].as_array().unwrap().iter();
         Value::from_iter(
             ports
                 .filter(|port| port["exposed"] == true)
@@ -32,12 +32,12 @@ async fn a_customer_sees_what_strangers_reach_and_restricts_it() {
 
     let ssh = json!({ "open": ["22"], "from": ["198.51.100.0/24"] });
     let provisioning = json!({ "open": ["69/UDP"], "from": ["phones"] });
-    let (one, other) = tokio::join!(
+    let (ssh_answer, provisioning_answer) = tokio::join!(
         customer.patch(PORTS, &ssh),
         customer.patch(PORTS, &provisioning)
     );
-    one.ok();
-    other.ok();
+    ssh_answer.ok();
+    provisioning_answer.ok();
     let after = customer.get(PORTS).await.ok();
     let rules = json!([{ "ports": "22", "from": ["198.51.100.0/24"] }, { "ports": "69/udp", "from": ["phones"] }]);
     assert_eq!(after["rules"], rules);
@@ -111,10 +111,10 @@ async fn a_user_with_a_phone_keeps_a_port_that_is_opened_to_phones() {
 
 #[tokio::test]
 async fn unknown_users_are_shown_as_unknown_and_are_shut_out_only_with_a_confirmation() {
-    let site = FailoverFixture::start().await;
-    site.lose_host(1);
-    let local = site.host.local();
-    assert_eq!(site.get("vps/bare/ports").await["visits"], Value::Null);
+    let fixture = FailoverFixture::start().await;
+    fixture.lose_host(1);
+    let local = fixture.host.local();
+    assert_eq!(fixture.get("vps/bare/ports").await["visits"], Value::Null);
     let closing = json!({ "others": "closed" });
     assert!(
         local
@@ -133,7 +133,7 @@ async fn unknown_users_are_shown_as_unknown_and_are_shut_out_only_with_a_confirm
 #[tokio::test]
 async fn wrong_ports_and_sources_are_refused_also_with_a_confirmation() {
     let host = host().await;
-    for (form, words) in [
+    for (form, expected) in [
         (json!({ "open": ["ssh"] }), "is no port or range"),
         (json!({ "open": ["65536"] }), "is no port or range"),
         (json!({ "close": ["22/sctp"] }), "is no port or range"),
@@ -154,7 +154,7 @@ async fn wrong_ports_and_sources_are_refused_also_with_a_confirmation() {
             .patch(&format!("{PORTS}?confirm=true"), &form)
             .await;
         assert!(
-            refused.status.is_client_error() && refused.body.contains(words),
+            refused.status.is_client_error() && refused.body.contains(expected),
             "{form}: {}",
             refused.body
         );

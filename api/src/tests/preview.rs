@@ -32,9 +32,9 @@ async fn a_preview_lists_affected_customers_first() {
     host.world.attack("192.0.2.10", b"sipsak", Evidence::Proven);
     host.world.advance(Duration::from_secs(60));
     let client = host.signed_in().await;
-    let mut wanted = client.get("/api/v1/settings/firewall").await.json();
+    let mut settings = client.get("/api/v1/settings/firewall").await.json();
     let same = client
-        .post("/api/v1/settings/firewall/preview", &wanted)
+        .post("/api/v1/settings/firewall/preview", &settings)
         .await;
     assert_eq!(same.status, StatusCode::OK, "{}", same.body);
     assert_eq!(
@@ -42,22 +42,22 @@ async fn a_preview_lists_affected_customers_first() {
         (&json!([]), &json!(1))
     );
 
-    wanted["bad_registrations_per_minute"] = json!(5);
+    settings["bad_registrations_per_minute"] = json!(5);
     let before = host.world.applied();
-    let found = client
-        .post("/api/v1/settings/firewall/preview", &wanted)
+    let preview = client
+        .post("/api/v1/settings/firewall/preview", &settings)
         .await
         .json();
     assert_eq!(host.world.applied(), before, "nothing is changed");
     assert_eq!(
-        found["counts"],
+        preview["counts"],
         json!({ "blocked": 2, "spared": 0, "harder": 0, "milder": 0 })
     );
     assert_eq!(
-        (&found["registered"], &found["blocked_then"]),
+        (&preview["registered"], &preview["blocked_then"]),
         (&json!(1), &json!(3))
     );
-    let first = &found["items"][0];
+    let first = &preview["items"][0];
     assert_eq!(
         (&first["source"], &first["registered"]),
         (&json!(REGISTERED.to_string()), &json!(true))
@@ -67,19 +67,19 @@ async fn a_preview_lists_affected_customers_first() {
         (&json!(null), &json!("block"))
     );
 
-    wanted["bad_registrations_per_minute"] = json!(0);
+    settings["bad_registrations_per_minute"] = json!(0);
     let refused = client
-        .post("/api/v1/settings/firewall/preview", &wanted)
+        .post("/api/v1/settings/firewall/preview", &settings)
         .await;
     assert_eq!(
         (refused.status, refused.code().as_str()),
         (StatusCode::UNPROCESSABLE_ENTITY, "invalid_field")
     );
 
-    wanted["bad_registrations_per_minute"] = json!(5);
-    wanted["geo"] = json!({ "enabled": true, "policy": "deny", "countries": ["XX"] });
+    settings["bad_registrations_per_minute"] = json!(5);
+    settings["geo"] = json!({ "enabled": true, "policy": "deny", "countries": ["XX"] });
     let unknown = client
-        .post("/api/v1/settings/firewall/preview", &wanted)
+        .post("/api/v1/settings/firewall/preview", &settings)
         .await;
     assert_eq!(
         unknown.code(),

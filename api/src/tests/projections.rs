@@ -29,9 +29,9 @@ async fn projections_show_their_progress_and_rebuilds() {
     );
 
     let path = "/api/v1/projections/rebuild";
-    let asked = client.post(path, &Value::Null).await;
+    let accepted = client.post(path, &Value::Null).await;
     assert_eq!(
-        (asked.status, asked.json()),
+        (accepted.status, accepted.json()),
         (StatusCode::ACCEPTED, json!({ "number": 1 }))
     );
     let under_way = client.get("/api/v1/projections").await.json();

@@ -27,16 +27,16 @@ async fn more_users_give_a_customer_no_more_streams() {
         clients.push(host.token_of(&email).await);
     }
     clients.push(host.local());
-    let mut held = Vec::new();
+    let mut streams = Vec::new();
     for client in clients {
-        held.push(
+        streams.push(
             client
                 .open(Method::GET, "/api/v1/audit/export?follow=true", "")
                 .await,
         );
     }
     assert_eq!(
-        Vec::from_iter(held.iter().map(|answer| answer.status().as_u16())),
+        Vec::from_iter(streams.iter().map(|answer| answer.status().as_u16())),
         [200, 200, 429, 200, 200, 200]
     );
 }

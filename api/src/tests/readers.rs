@@ -64,15 +64,15 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
     );
 
     for (role, client, audience) in readers {
-        let mut ways = vec![
+        let mut outputs = vec![
             ("log", log(&client, "").await),
             ("history", log(&client, "&of=customer:bank").await),
             ("stream", stream(&client, audience, before, last).await),
         ];
         if ["administrator", "auditor", "partition-admin"].contains(&role) {
-            ways.push(("audit", get(&client, "audit?per=200").await));
+            outputs.push(("audit", get(&client, "audit?per=200").await));
             for format in ["jsonl", "csv", "cef", "ocsf"] {
-                ways.push((
+                outputs.push((
                     format,
                     get(&client, &format!("audit/export?format={format}")).await,
                 ));
@@ -84,13 +84,13 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
                 &for_customer,
             );
         }
-        for (way, text) in &ways {
-            planted.check(audience, &format!("{way} of {role}"), text);
-            if ["jsonl", "log"].contains(way) && role != "viewer" && role != "operator" {
+        for (output, text) in &outputs {
+            planted.check(audience, &format!("{output} of {role}"), text);
+            if ["jsonl", "log"].contains(output) && role != "viewer" && role != "operator" {
                 assert_eq!(
                     text.contains(REASON),
                     audience != Audience::Customer,
-                    "{way} of {role}"
+                    "{output} of {role}"
                 );
             }
         }
@@ -111,12 +111,16 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
 
     // As a control, an output that hides nothing must show the markers.
     let views = host.world.views().clone();
-    let whole = stored(&host, before)
+    let unfiltered = stored(&host, before)
         .into_iter()
         .map(|(index, entry)| crate::entry(index, &entry, &views));
-    let whole = json!(Vec::from_iter(whole)).to_string();
-    assert!(planted.leaked(Audience::Customer, &whole).contains(REASON));
-    let leaked = planted.leaked(Audience::Administrator, &whole);
+    let unfiltered = json!(Vec::from_iter(unfiltered)).to_string();
+    assert!(
+        planted
+            .leaked(Audience::Customer, &unfiltered)
+            .contains(REASON)
+    );
+    let leaked = planted.leaked(Audience::Administrator, &unfiltered);
     assert!(
         leaked.contains("SettingChange.Webhook") && leaked.contains("FeedSubscribed.url"),
         "{leaked:?}"
@@ -125,12 +129,12 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
 
 #[test]
 fn every_text_of_an_event_has_a_mark() {
-    let places = samples()
+    let locations = samples()
         .into_iter()
         .flat_map(|event| plant(event, false).1);
-    let unmarked = places
-        .filter(|place| place.mark().is_none())
-        .map(|place| place.to_string());
+    let unmarked = locations
+        .filter(|location| location.mark().is_none())
+        .map(|location| location.to_string());
     let unmarked = BTreeSet::from_iter(unmarked);
     assert!(
         unmarked.is_empty(),
@@ -144,9 +148,13 @@ impl Planted {
         let mut all = BTreeMap::new();
         let mut shapes = BTreeSet::new();
         for sample in samples() {
-            let (marked, places) = plant(sample.clone(), false);
-            all.extend(places.iter().map(|place| (place.to_string(), *place)));
-            if !places.is_empty() && shapes.insert((sample.kind(), places)) {
+            let (marked, locations) = plant(sample.clone(), false);
+            all.extend(
+                locations
+                    .iter()
+                    .map(|location| (location.to_string(), *location)),
+            );
+            if !locations.is_empty() && shapes.insert((sample.kind(), locations)) {
                 host.world.store(marked);
                 host.world.store(plant(sample, true).0);
             }
@@ -161,20 +169,20 @@ impl Planted {
 
     /// The locations whose markers are in the text although the audience may not read them.
     fn leaked(&self, audience: Audience, text: &str) -> BTreeSet<String> {
-        let may_read = |place: &TextLocation| matches!(place.mark(), Some(Mark::For(least)) if least <= audience);
+        let may_read = |location: &TextLocation| matches!(location.mark(), Some(Mark::For(least)) if least <= audience);
         self.found_in(text)
-            .filter(|place| !may_read(place))
-            .map(|place| place.to_string())
+            .filter(|location| !may_read(location))
+            .map(|location| location.to_string())
             .collect()
     }
 
     #[track_caller]
-    fn check(&self, audience: Audience, way: &str, text: &str) {
+    fn check(&self, audience: Audience, output: &str, text: &str) {
         assert!(
             self.found_in(text).next().is_some(),
-            "{way} has no marker at all"
+            "{output} has no marker at all"
         );
-        assert_eq!(self.leaked(audience, text), BTreeSet::new(), "{way}");
+        assert_eq!(self.leaked(audience, text), BTreeSet::new(), "{output}");
     }
 }
 
@@ -212,9 +220,9 @@ fn samples() -> Vec<Event> {
 
 /// The event with a marker in each text, and their locations. A marker is the path of a quoted URL.
 fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<TextLocation>) {
-    let places = RefCell::new(BTreeSet::new());
+    let locations = RefCell::new(BTreeSet::new());
     rewrite_entry([&mut event].into_iter(), &|place, text| {
-        places.borrow_mut().insert(place);
+        locations.borrow_mut().insert(place);
         if keeps_customer && CUSTOMERS.contains(&text) {
             return Some("bank".to_owned());
         }
@@ -224,7 +232,7 @@ fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<TextLocatio
         !matches!(event, Event::Erased(_)),
         "{event:?} takes no markers"
     );
-    (event, places.into_inner())
+    (event, locations.into_inner())
 }
 
 async fn get(client: &Client, path: &str) -> String {
@@ -264,9 +272,9 @@ async fn stream(client: &Client, audience: Audience, after: LogIndex, last: LogI
     let mut text = String::new();
     loop {
         let frame = body.frame().await.unwrap().unwrap();
-        let known = text.floor_char_boundary(text.len().saturating_sub(end.len()));
+        let search_from = text.floor_char_boundary(text.len().saturating_sub(end.len()));
         text.push_str(&String::from_utf8_lossy(frame.data_ref().unwrap()));
-        if text[known..].contains(&end) {
+        if text[search_from..].contains(&end) {
             return text;
         }
     }

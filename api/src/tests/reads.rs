@@ -114,18 +114,18 @@ async fn pages_do_not_shift_when_blocks_are_added() {
             (&json!(4), &json!(seen.get())),
             "{list}"
         );
-        let shown = |list: &serde_json::Value| -> Vec<String> {
+        let addresses_in = |list: &serde_json::Value| -> Vec<String> {
             let items = list["items"].as_array().unwrap().iter();
             items
                 .map(|item| item[field].as_str().unwrap().to_owned())
                 .collect()
         };
         assert_eq!(
-            shown(&first),
+            addresses_in(&first),
             ["192.0.2.4", "192.0.2.3", "192.0.2.2"],
             "{list}"
         );
-        assert_eq!(shown(&second), ["192.0.2.1"], "{list}");
+        assert_eq!(addresses_in(&second), ["192.0.2.1"], "{list}");
         assert_eq!(page("q=sipsak").await["total"], 4, "{list}");
     }
 }
@@ -236,13 +236,13 @@ async fn attacks_are_counted_by_source_endpoint_country_and_time() {
         .iter()
         .map(|bucket| bucket["attacks"].as_u64().unwrap());
     assert_eq!(rate.collect::<Vec<_>>(), [2, 1]);
-    for wrong in [
+    for invalid_path in [
         "/attacks/sources?sort=at",
         "/stats/rate?seconds=0",
         "/stats/countries?q=a&q=b",
     ] {
-        let answer = client.get(&format!("/api/v1{wrong}")).await;
-        assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{wrong}");
+        let answer = client.get(&format!("/api/v1{invalid_path}")).await;
+        assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{invalid_path}");
     }
 }
 
@@ -308,15 +308,15 @@ async fn hostile_text_is_escaped_and_cut() {
         let answer = host.local().get(&format!("/api/v1/{path}")).await;
         assert_eq!(answer.header("content-type"), "application/json");
         assert_eq!(answer.header("x-content-type-options"), "nosniff");
-        let shown = answer.json()["items"][0][field]
+        let text = answer.json()["items"][0][field]
             .as_str()
             .unwrap()
             .to_owned();
         let visible =
             "<script>alert(1)</script>\"\\u000d\\u000aX: y\\u0000\\u001b[2J\\u202e\u{fffd}AAA";
-        assert!(shown.starts_with(visible), "{shown}");
-        assert_eq!(shown.chars().count(), 201);
-        assert!(shown.ends_with('…'));
+        assert!(text.starts_with(visible), "{text}");
+        assert_eq!(text.chars().count(), 201);
+        assert!(text.ends_with('…'));
         assert!(
             answer.body.bytes().all(|byte| byte >= b' '),
             "no control character travels"
@@ -398,10 +398,10 @@ async fn hosts_and_cluster_show_reported_state() {
 #[test]
 fn a_silent_host_is_not_listed_as_enforcing() {
     let mut view = World::new().cluster();
-    let on = |view: &ClusterView| enforced_on(view, LogIndex::default()).unwrap();
-    assert_eq!(on(&view), ["1"]);
+    let enforcing_hosts = |view: &ClusterView| enforced_on(view, LogIndex::default()).unwrap();
+    assert_eq!(enforcing_hosts(&view), ["1"]);
     view.hosts[0].unknown_since = Some(START);
-    assert!(on(&view).is_empty());
+    assert!(enforcing_hosts(&view).is_empty());
 }
 
 #[tokio::test]

@@ -83,7 +83,7 @@ fn metrics(exposition: &str) -> String {
 
 fn routes(document: &Value) -> String {
     let mut operations = operations(document);
-    operations.sort_by(|one, other| one.1.cmp(&other.1));
+    operations.sort_by(|left, right| left.1.cmp(&right.1));
     let row = |(method, path, operation): &(String, String, &Value)| {
         let parameters = operation["parameters"].as_array().into_iter().flatten();
         let parameters = parameters.filter_map(|parameter| match parameter["$ref"].as_str() {

@@ -138,7 +138,10 @@ impl Remotes for FixedMetrics {
         answer(Err(silence()))
     }
 
-    fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {
+    fn stored_servers(
+        &self,
+        pool_ref: PoolRef,
+    ) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {
         let copy = |point| StoredCopy {
             point,
             made_at: Timestamp::ZERO,
@@ -146,14 +149,16 @@ impl Remotes for FixedMetrics {
         };
         let copies = [Some(RecoveryPointId::new([6; 16])), None].map(copy).into();
         let host_name = Some("Old.example.com\n".to_owned());
-        let held = StoredServer {
+        let stored = StoredServer {
             server: HELD,
             engine: EngineKind::Lxc,
             epoch: Epoch::new(3),
             copies,
             host_name,
         };
-        answer(Ok(Vec::from_iter((place.pool == "second").then_some(held))))
+        answer(Ok(Vec::from_iter(
+            (pool_ref.pool == "second").then_some(stored),
+        )))
     }
 }
 
@@ -247,11 +252,11 @@ async fn only_a_caller_who_may_enter_a_server_exports_it_or_its_backups() {
 async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing() {
     let host = host().await;
     let before = host.world.applied();
-    let whole = archive(Manifest::FILE, &manifest_of(&host, "pbx1"));
+    let complete = archive(Manifest::FILE, &manifest_of(&host, "pbx1"));
     for (file, reason) in [
         (Vec::new(), "it is empty"),
         (b"just some text".to_vec(), "it holds no tar archive"),
-        (whole[..whole.len() / 2].to_vec(), "it ends too early"),
+        (complete[..complete.len() / 2].to_vec(), "it ends too early"),
         (b"\x89LZO\0".to_vec(), "`lzop -d`"),
         (
             archive(Manifest::FILE, &json!({ "format": 1 })),
@@ -275,11 +280,18 @@ async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing
         );
     }
     assert_eq!(
-        refusal(&import(&host.local(), "", &whole).await),
+        refusal(&import(&host.local(), "", &complete).await),
         "409 already_exists"
     );
     assert_eq!(
-        refusal(&import(&host.local(), "name=new&isolated=true&network=LAN", &whole).await),
+        refusal(
+            &import(
+                &host.local(),
+                "name=new&isolated=true&network=LAN",
+                &complete
+            )
+            .await
+        ),
         "422 invalid_field"
     );
     assert_eq!(host.world.applied(), before);
@@ -316,10 +328,10 @@ async fn a_dry_run_refuses_what_the_import_of_a_machine_would_and_makes_no_serve
         (&tenant, "name=bank1"),
         (&viewer, "name=new"),
     ] {
-        let tried = import(client, &format!("{query}&dry_run=true"), &[]).await;
-        assert!(tried.status.is_client_error(), "{query}");
+        let dry_run = import(client, &format!("{query}&dry_run=true"), &[]).await;
+        assert!(dry_run.status.is_client_error(), "{query}");
         assert_eq!(
-            tried.json()["detail"],
+            dry_run.json()["detail"],
             import(client, query, &root).await.json()["detail"]
         );
     }
@@ -392,10 +404,13 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
     check_answer("PoolAdoption", &new);
     assert!(new["pool"] == "adopted" && new["task"].is_string(), "{new}");
 
-    let held = local.get(list).await.ok();
-    check_answer("HoldingList", &held);
+    let holdings = local.get(list).await.ok();
+    check_answer("HoldingList", &holdings);
     assert_eq!(
-        json!([held["items"][0]["name"], held["items"][0]["described"]]),
+        json!([
+            holdings["items"][0]["name"],
+            holdings["items"][0]["described"]
+        ]),
         json!(["old", false])
     );
     let path = format!("{list}/{HELD}");
@@ -448,14 +463,14 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
         "{changed}"
     );
     for path in ["datasets", "audit", "log", "vps-tasks"] {
-        let shown = local.get(&format!("/api/v1/{path}")).await.ok().to_string();
+        let body = local.get(&format!("/api/v1/{path}")).await.ok().to_string();
         let secrets = [
             "k3y-of-s3",
             "an0ther-one",
             added["password"].as_str().unwrap(),
         ];
         assert!(
-            shown.contains("cloud") && !secrets.iter().any(|secret| shown.contains(secret)),
+            body.contains("cloud") && !secrets.iter().any(|secret| body.contains(secret)),
             "{path}"
         );
     }
@@ -532,14 +547,14 @@ async fn a_chosen_retention_stays_as_it_is_and_the_state_can_be_left_out() {
         local.patch("/api/v1/datasets/cloud", &change).await.ok();
         let all = local.get("/api/v1/datasets").await.ok();
         let cloud = &all["items"][0];
-        let shown = [
+        let actual = [
             &cloud["keep_recent"],
             &cloud["keep_last"],
             &cloud["keep_daily"],
             &cloud["keep_weekly"],
             &cloud["repository"]["with_state"],
         ];
-        assert_eq!(json!(shown), expected);
+        assert_eq!(json!(actual), expected);
     }
 }
 

@@ -50,17 +50,18 @@ impl FailoverFixture {
 
 #[tokio::test]
 async fn servers_are_searched_filtered_sorted_and_counted() {
-    let site = FailoverFixture::start().await;
-    site.describe_bank(json!({ "display_name": "Zürich Savings" }))
+    let fixture = FailoverFixture::start().await;
+    fixture
+        .describe_bank(json!({ "display_name": "Zürich Savings" }))
         .await;
     // The fake health report says that this server keeps crashing.
-    site.post(
+    fixture.post(
         "vps",
         json!({ "name": "bank1", "host": "pbx-a", "partition": "bank", "memory_bytes": 1_u64 << 32 }),
     )
     .await;
-    site.work();
-    let by_address = format!("q={}", site.address_of("slow").await);
+    fixture.work();
+    let by_address = format!("q={}", fixture.address_of("slow").await);
     for (query, names) in [
         ("", "bank1 bank2 bare busy off slow"),
         ("sort=-name", "slow off busy bare bank2 bank1"),
@@ -80,13 +81,13 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
     ] {
         for route in ["vps", "vps-names"] {
             assert_eq!(
-                column(&site.get(&format!("{route}?{query}")).await, "name"),
+                column(&fixture.get(&format!("{route}?{query}")).await, "name"),
                 names,
                 "{route}?{query}"
             );
         }
     }
-    let page = site.get("vps?only=no_copy&per=2&page=2").await;
+    let page = fixture.get("vps?only=no_copy&per=2&page=2").await;
     assert_has(
         &page,
         &json!({ "total": 3, "counts": { "all": 6, "trouble": 1, "down": 1, "no_copy": 3, "no_backup": 6, "stopped": 1 } }),
@@ -103,7 +104,8 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
         "sort=sick",
     ] {
         assert_eq!(
-            site.host
+            fixture
+                .host
                 .local()
                 .get(&format!("/api/v1/vps?{query}"))
                 .await
@@ -112,7 +114,7 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
             "{query}"
         );
     }
-    let customer = site.host.user("bo@bank.net", "viewer", &["bank"]).await;
+    let customer = fixture.host.user("bo@bank.net", "viewer", &["bank"]).await;
     assert_eq!(
         customer.get("/api/v1/vps?q=b").await.ok()["counts"]["all"],
         2
@@ -125,27 +127,30 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
 
 #[tokio::test]
 async fn a_pool_that_another_host_shares_is_a_copy() {
-    let site = FailoverFixture::start().await;
+    let fixture = FailoverFixture::start().await;
     let mut shared = capabilities();
     shared.pools[0].kind = StoreKind::Rbd;
     for (host, without) in [(B, "bare off"), (A, "")] {
-        site.report(
+        fixture.report(
             host,
             Report::Capabilities {
                 capabilities: Some(shared.clone()),
                 lease_seconds: 20,
             },
         );
-        assert_eq!(column(&site.get("vps?only=no_copy").await, "name"), without);
+        assert_eq!(
+            column(&fixture.get("vps?only=no_copy").await, "name"),
+            without
+        );
     }
-    assert!(site.get("vps/bare").await["safety"]["taken_over"].is_string());
+    assert!(fixture.get("vps/bare").await["safety"]["taken_over"].is_string());
 }
 
 #[tokio::test]
 async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
-    let mut site = FailoverFixture::start().await;
-    let overview = site.get("overview").await;
-    let hosts = site.get("host-usage").await;
+    let mut fixture = FailoverFixture::start().await;
+    let overview = fixture.get("overview").await;
+    let hosts = fixture.get("host-usage").await;
     assert_has(
         &overview,
         &json!({ "survives": false, "customers": 2, "customers_down": 0 }),
@@ -168,14 +173,14 @@ async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
     );
     assert_eq!(hosts["items"][1]["pools"][0]["free_bytes"], 7_u64 << 30);
 
-    site.lose_host(1);
-    site.look(1);
-    assert_eq!(site.get("overview").await["customers_down"], 1);
+    fixture.lose_host(1);
+    fixture.look(1);
+    assert_eq!(fixture.get("overview").await["customers_down"], 1);
     assert_has(
-        &site.get("host-usage").await["items"][1],
+        &fixture.get("host-usage").await["items"][1],
         &json!({ "active": false, "cpu_percent": null }),
     );
-    let customers = site.get("partitions?sort=trouble").await;
+    let customers = fixture.get("partitions?sort=trouble").await;
     assert_eq!(column(&customers, "name"), "system bank shop");
     assert_eq!(
         customers["counts"],
@@ -186,19 +191,19 @@ async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
         &json!({ "state": "down", "down": 1, "alerts": 1 }),
     );
     assert_eq!(
-        site.get("partitions/bank").await["health"],
+        fixture.get("partitions/bank").await["health"],
         customers["items"][1]["health"]
     );
     assert_eq!(
         column(
-            &site
+            &fixture
                 .get("partitions?only=trouble&sort=-servers&per=1&page=2")
                 .await,
             "name"
         ),
         "bank"
     );
-    let narrow = site.host.user("op@a.net", "operator", &["system"]).await;
+    let narrow = fixture.host.user("op@a.net", "operator", &["system"]).await;
     assert_has(
         &narrow.get("/api/v1/overview").await.ok(),
         &json!({ "customers": 0, "customers_down": 0 }),
@@ -211,23 +216,25 @@ async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
 
 #[tokio::test]
 async fn a_customer_has_texts_and_never_sees_the_note() {
-    let site = FailoverFixture::start().await;
-    let customer = site
+    let fixture = FailoverFixture::start().await;
+    let customer = fixture
         .host
         .user("bo@bank.net", "partition-admin", &["bank"])
         .await;
-    site.describe_bank(
+    fixture.describe_bank(
         json!({ "display_name": " First Bank ", "contact": "Ana", "note": "Pays late.\r\nCall first." }),
     )
     .await;
-    site.describe_bank(json!({ "contact": "", "servers": 9 }))
+    fixture
+        .describe_bank(json!({ "contact": "", "servers": 9 }))
         .await;
     assert_has(
-        &site.get("partitions/bank").await,
+        &fixture.get("partitions/bank").await,
         &json!({ "display_name": "First Bank", "contact": null, "note": "Pays late.\nCall first.", "set": ["servers"] }),
     );
     assert!(
-        site.get("audit")
+        fixture
+            .get("audit")
             .await
             .to_string()
             .contains("partition.describe")
@@ -239,14 +246,14 @@ async fn a_customer_has_texts_and_never_sees_the_note() {
         "audit",
         "audit/export",
     ] {
-        let seen = customer.get(&format!("/api/v1/{path}")).await.body;
+        let body = customer.get(&format!("/api/v1/{path}")).await.body;
         assert_eq!(
-            seen.contains("First Bank"),
+            body.contains("First Bank"),
             !path.starts_with("audit"),
             "{path}"
         );
         assert!(
-            !seen.contains("Pays late") && !seen.contains("partition.describe"),
+            !body.contains("Pays late") && !body.contains("partition.describe"),
             "{path}"
         );
     }
@@ -266,45 +273,49 @@ async fn a_customer_has_texts_and_never_sees_the_note() {
         ("contact", "x".repeat(201)),
         ("note", "x".repeat(300) + "\u{202e}"),
     ] {
-        let said = site
+        let detail = fixture
             .refusal("partitions", json!({ "name": "City Bank", field: text }))
             .await;
-        assert!(said.starts_with(field), "{said}");
+        assert!(detail.starts_with(field), "{detail}");
     }
-    site.post(
-        "partitions",
-        json!({ "name": "City Bank", "contact": "eve@city.example" }),
-    )
-    .await;
+    fixture
+        .post(
+            "partitions",
+            json!({ "name": "City Bank", "contact": "eve@city.example" }),
+        )
+        .await;
     for query in ["City+Bank", "EVE@"] {
         assert_eq!(
-            column(&site.get(&format!("partitions?q={query}")).await, "name"),
+            column(&fixture.get(&format!("partitions?q={query}")).await, "name"),
             "city-bank"
         );
     }
-    site.host
+    fixture
+        .host
         .local()
         .delete("/api/v1/partitions/city-bank")
         .await
         .ok();
-    site.post("partitions", json!({ "name": "city-bank" }))
+    fixture
+        .post("partitions", json!({ "name": "city-bank" }))
         .await;
     assert_eq!(
-        site.get("partitions/city-bank").await["contact"],
+        fixture.get("partitions/city-bank").await["contact"],
         Value::Null
     );
 }
 
 #[tokio::test]
 async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
-    let site = FailoverFixture::start().await;
-    site.host
+    let fixture = FailoverFixture::start().await;
+    fixture
+        .host
         .local()
         .put("/api/v1/endpoints/192.0.2.9", &json!({ "name": "outside" }))
         .await
         .ok();
-    let system = site.address_of("bank2").await;
-    let world = &site.host.world;
+    let system = fixture.address_of("bank2").await;
+    let world = &fixture.host.world;
     for source in ["192.0.2.31", "192.0.2.66"] {
         world.attack_at(system, source, b"phone", Evidence::Proven);
     }
@@ -321,7 +332,7 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
         }
         .into(),
     ));
-    for (path, member, found) in [
+    for (path, member, expected) in [
         ("schedules?q=bank", "name", "fast"),
         ("schedules?kind=backup", "name", ""),
         ("schedules?kind=replication&per=1", "name", "daily"),
@@ -344,7 +355,7 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
             "192.0.2.66",
         ),
     ] {
-        assert_eq!(column(&site.get(path).await, member), found, "{path}");
+        assert_eq!(column(&fixture.get(path).await, member), expected, "{path}");
     }
     for (path, has_phones) in [
         ("bank/ip/192.0.2.31", true),
@@ -352,7 +363,7 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
         ("shop/ip/192.0.2.31", false),
     ] {
         assert_eq!(
-            site.get(&format!("partitions/{path}")).await["has_phones"],
+            fixture.get(&format!("partitions/{path}")).await["has_phones"],
             has_phones,
             "{path}"
         );
@@ -361,13 +372,13 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
 
 #[tokio::test]
 async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
-    let mut site = FailoverFixture::start().await;
-    super::mail::set_up(&site.host.local()).await;
+    let mut fixture = FailoverFixture::start().await;
+    super::mail::set_up(&fixture.host.local()).await;
     let noted = NoteObserved {
         kind: NoteKind::RuleObserved,
         source: [192, 0, 2, 33].into(),
         source_port: 5060,
-        victim: site.address_of("bank2").await,
+        victim: fixture.address_of("bank2").await,
         victim_port: 5060,
         attack: AttackKind::Invite,
         rule: Some(Rule::AccountFraud),
@@ -376,12 +387,13 @@ async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
         count: 10,
         line: Text::default(),
     };
-    let mails = site.look(0);
-    site.host
+    let mails = fixture.look(0);
+    fixture
+        .host
         .world
         .observe(CommandBody::Observe(noted.clone().into()));
-    assert_eq!(site.look(1), mails + 1);
-    let alert = site.alert("toll-fraud").await;
+    assert_eq!(fixture.look(1), mails + 1);
+    let alert = fixture.alert("toll-fraud").await;
     assert_has(
         &alert,
         &json!({ "partition": "bank", "severity": "critical", "dismissible": true }),
@@ -393,23 +405,30 @@ async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
             .ends_with("begun by the account stolen@pbx at 192.0.2.33")
     );
     assert!(
-        !site
+        !fixture
             .get("log?kind=AlertsRaised")
             .await
             .to_string()
             .contains("stolen@pbx")
     );
     assert_eq!(
-        column(&site.get("vps?alert=toll-fraud&only=trouble").await, "name"),
+        column(
+            &fixture.get("vps?alert=toll-fraud&only=trouble").await,
+            "name"
+        ),
         "bank2"
     );
-    site.post(
-        &format!("alerts/{}/dismissal", alert["id"].as_str().unwrap()),
-        json!({}),
-    )
-    .await;
-    site.look(7_200);
-    assert_eq!(site.get("vps?alert=toll-fraud").await["total"], 0);
-    site.host.world.observe(CommandBody::Observe(noted.into()));
-    assert_eq!(site.get("vps?alert=toll-fraud").await["total"], 1);
+    fixture
+        .post(
+            &format!("alerts/{}/dismissal", alert["id"].as_str().unwrap()),
+            json!({}),
+        )
+        .await;
+    fixture.look(7_200);
+    assert_eq!(fixture.get("vps?alert=toll-fraud").await["total"], 0);
+    fixture
+        .host
+        .world
+        .observe(CommandBody::Observe(noted.into()));
+    assert_eq!(fixture.get("vps?alert=toll-fraud").await["total"], 1);
 }

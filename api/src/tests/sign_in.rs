@@ -77,14 +77,14 @@ async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() 
         .post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" }))
         .await
         .ok();
-    let anybody = host.client();
+    let anonymous = host.client();
     let form = through(&invited, PASSWORD);
     assert_eq!(
-        anybody.post("/api/v1/password", &form).await.ok()["email"],
+        anonymous.post("/api/v1/password", &form).await.ok()["email"],
         ANA
     );
     assert_eq!(
-        anybody.post("/api/v1/password", &form).await.code(),
+        anonymous.post("/api/v1/password", &form).await.code(),
         "link_void"
     );
     let reset = host
@@ -94,20 +94,26 @@ async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() 
         .ok();
     host.world.advance(Duration::from_secs(15 * 60));
     assert_eq!(
-        anybody
+        anonymous
             .post("/api/v1/password", &through(&reset, PASSWORD))
             .await
             .code(),
         "link_void"
     );
-    let one = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
-    let other = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
+    let own_session = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
+    let other_session = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
     for (current, status) in [("a guess", 422), (PASSWORD, 200)] {
         let form = json!({ "current": current, "password": "five other words in here" });
-        assert_eq!(one.put("/api/v1/me/password", &form).await.status, status);
+        assert_eq!(
+            own_session.put("/api/v1/me/password", &form).await.status,
+            status
+        );
     }
-    one.get("/api/v1/me").await.ok();
-    assert_eq!(other.get("/api/v1/me").await.code(), "unauthenticated");
+    own_session.get("/api/v1/me").await.ok();
+    assert_eq!(
+        other_session.get("/api/v1/me").await.code(),
+        "unauthenticated"
+    );
     assert_eq!(
         host.sign_in(ANA, PASSWORD, None).await.code(),
         "wrong_password"
@@ -118,9 +124,12 @@ async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() 
 async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does() {
     let host = Host::with_customers().await;
     let (seed, recovery) = enrol(&host, &host.user(ANA, "viewer", &[]).await).await;
-    let asked = host.sign_in(ANA, PASSWORD, None).await;
+    let without_code = host.sign_in(ANA, PASSWORD, None).await;
     assert_eq!(
-        (asked.code().as_str(), asked.header("set-cookie")),
+        (
+            without_code.code().as_str(),
+            without_code.header("set-cookie")
+        ),
         ("second_factor_required", "")
     );
     let form = json!({ "email": ANA, "password": PASSWORD, "code": next_code(&host, &seed) });
@@ -142,8 +151,13 @@ async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does(
     }
     let code = next_code(&host, &seed);
     let right = Some(code.as_str());
-    let spare = recovery[0].as_str();
-    for (code, status) in [(right, 401), (spare, 200), (spare, 401), (right, 200)] {
+    let recovery_code = recovery[0].as_str();
+    for (code, status) in [
+        (right, 401),
+        (recovery_code, 200),
+        (recovery_code, 401),
+        (right, 200),
+    ] {
         assert_eq!(host.sign_in(ANA, PASSWORD, code).await.status, status);
     }
     let reset = host

@@ -27,14 +27,17 @@ async fn a_customer_calls_his_own_server_and_no_answer_shows_the_password() {
     let viewer = host.user("cy@a.net", "viewer", &["bank"]).await;
     let account = json!({ "mode": "account", "account": "199", "password": "Kx7-199-vQ", "echo_number": "*43" });
     customer.put(CALL, &account).await.ok();
-    let made = customer.post(CALL, &json!({})).await.ok();
+    let call = customer.post(CALL, &json!({})).await.ok();
     assert_eq!(
-        (&made["works"], &made["packets_echoed"], &made["mos"]),
+        (&call["works"], &call["packets_echoed"], &call["mos"]),
         (&json!(true), &json!(98), &json!(4.21))
     );
-    let shown = viewer.get(CALL).await;
+    let viewed = viewer.get(CALL).await;
     assert_eq!(
-        (&shown.json()["account"], &shown.json()["last"]["setup_ms"]),
+        (
+            &viewed.json()["account"],
+            &viewed.json()["last"]["setup_ms"]
+        ),
         (&json!("199"), &json!(12))
     );
     let audit = host.local().get("/api/v1/audit").await.body;
@@ -42,7 +45,7 @@ async fn a_customer_calls_his_own_server_and_no_answer_shows_the_password() {
         audit.contains("\"vps.test-call\"") && audit.contains("\"vps.set-test-call\""),
         "{audit}"
     );
-    assert!(!audit.contains("Kx7") && !shown.body.contains("Kx7"));
+    assert!(!audit.contains("Kx7") && !viewed.body.contains("Kx7"));
 
     assert_eq!(
         viewer.post(CALL, &json!({})).await.status,

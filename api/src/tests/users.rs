@@ -42,9 +42,9 @@ async fn a_customers_administrator_grants_and_takes_over_nothing_beyond_its_own_
         ("other", "not_found"),
     ] {
         let path = format!("/api/v1/users/{user}@a.net");
-        for way in ["password-link", "tokens"] {
+        for subpath in ["password-link", "tokens"] {
             assert_eq!(
-                ana.post(&format!("{path}/{way}"), &json!({ "name": "a" }))
+                ana.post(&format!("{path}/{subpath}"), &json!({ "name": "a" }))
                     .await
                     .code(),
                 code
@@ -62,11 +62,13 @@ async fn a_customers_administrator_grants_and_takes_over_nothing_beyond_its_own_
         "audit/export",
         "me",
     ] {
-        let seen = ana.get(&format!("/api/v1/{list}")).await;
+        let answer = ana.get(&format!("/api/v1/{list}")).await;
         assert!(
-            seen.status == 200 && !seen.body.contains("shop") && !seen.body.contains("other@"),
+            answer.status == 200
+                && !answer.body.contains("shop")
+                && !answer.body.contains("other@"),
             "{list}: {}",
-            seen.body
+            answer.body
         );
     }
     assert_eq!(ana.delete("/api/v1/sessions").await.ok()["ended"], 0);
@@ -183,10 +185,13 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
         ("first_name", json!("a\nb")),
         ("password", json!("short")),
     ] {
-        let mut wrong = form.clone();
-        wrong[field] = value;
+        let mut invalid_form = form.clone();
+        invalid_form[field] = value;
         assert_eq!(
-            host.local().post("/api/v1/users", &wrong).await.json()["field"],
+            host.local()
+                .post("/api/v1/users", &invalid_form)
+                .await
+                .json()["field"],
             field
         );
     }
@@ -216,8 +221,8 @@ async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_dec
         link: None,
     };
     host.world.submit_command(CommandBody::account(created));
-    for (typed, escaped) in [("J\u{d6}rg@a.net", "j%C3%B6rg"), (stored, "jo%CC%88rg")] {
-        let form = json!({ "email": typed, "role": "viewer" });
+    for (email, escaped) in [("J\u{d6}rg@a.net", "j%C3%B6rg"), (stored, "jo%CC%88rg")] {
+        let form = json!({ "email": email, "role": "viewer" });
         assert_eq!(
             local.post("/api/v1/users", &form).await.code(),
             "already_exists"
@@ -274,7 +279,8 @@ async fn each_step_of_an_explanation_has_a_code_and_the_values_of_its_sentence()
     let answer = host.local().get(&path).await.ok();
     super::contract::check_answer("AccessExplained", &answer);
     let steps = answer["steps"].as_array().unwrap().iter();
-    let told = steps.map(|one| json!([one["step"], one["code"], one["passed"], one["sentence"]]));
+    let actual =
+        steps.map(|step| json!([step["step"], step["code"], step["passed"], step["sentence"]]));
     let expected = [
         json!(["status", "user_active", true, "ana@a.net is active."]),
         json!([
@@ -308,7 +314,7 @@ async fn each_step_of_an_explanation_has_a_code_and_the_values_of_its_sentence()
             "It works from 192.0.2.0/24."
         ]),
     ];
-    assert_eq!(told.collect::<Vec<_>>(), expected);
+    assert_eq!(actual.collect::<Vec<_>>(), expected);
     let values = json!({
         "user": "ana@a.net", "role": "viewer", "action": "host.edit", "partition": "bank",
         "token": id, "network": "192.0.2.0/24",

@@ -45,13 +45,16 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
         let body = viewer.get(&format!("{PREFIX}{path}")).await.body;
         assert!(!body.contains("bank"), "{path}: {body}");
     }
-    for (path, candidate) in [
+    for (path, visible_text) in [
         ("log?per=200", "pbx1"),
         ("outbox", "noc@a.net"),
         ("schedules", "pbx1"),
     ] {
         let path = format!("/api/v1/{path}");
-        assert!(viewer.get(&path).await.body.contains(candidate), "{path}");
+        assert!(
+            viewer.get(&path).await.body.contains(visible_text),
+            "{path}"
+        );
         assert!(
             host.local().get(&path).await.body.contains("bank"),
             "{path}"
@@ -91,7 +94,7 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_cust
     let rights = views
         .accounts
         .rights_of(views.accounts.user_by_email("noc@a.net").unwrap(), None);
-    for (customer, shown) in [("system", 1), ("bank", 0)] {
+    for (customer, expected_events) in [("system", 1), ("bank", 0)] {
         let subject = views
             .compute
             .servers()
@@ -127,7 +130,7 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_cust
                 views: &views,
             }
             .hide_events(&mut entry);
-            assert_eq!(entry.events.len(), shown, "{:?}", recorded.event);
+            assert_eq!(entry.events.len(), expected_events, "{:?}", recorded.event);
         }
     }
 }
@@ -137,7 +140,7 @@ async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     let local = host.local();
-    let made = local
+    let created = local
         .post(
             "/api/v1/vps",
             &json!({ "name": "secret", "partition": "shop" }),
@@ -166,7 +169,7 @@ async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
             "{list}"
         );
     }
-    let task = format!("/api/v1/vps-tasks/{}", made["task"].as_str().unwrap());
+    let task = format!("/api/v1/vps-tasks/{}", created["task"].as_str().unwrap());
     assert_eq!(
         [
             successor.get(&task).await.status,
@@ -190,7 +193,7 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
     }
     let views = host.world.views();
     let entry = host.world.last_entry();
-    let shown = |email: &str, event: &Event| {
+    let entry_for = |email: &str, event: &Event| {
         let rights = views
             .accounts
             .rights_of(views.accounts.user_by_email(email).unwrap(), None);
@@ -203,7 +206,7 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
         }
         .entry(views.applied(), entry, &Default::default(), false)
     };
-    let mut seen = 0;
+    let mut visible_kinds = 0;
     for kind in Kind::ALL {
         let folder = env!("CARGO_MANIFEST_DIR");
         let schema = kind.schema();
@@ -212,8 +215,11 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
             kind.name()
         ));
         let event = log_format::codec::decode(kind, schema, &bytes.unwrap()).unwrap();
-        assert_eq!(shown("other@a.net", &event), None, "{kind:?}");
-        seen += usize::from(shown("own@a.net", &event).is_some());
+        assert_eq!(entry_for("other@a.net", &event), None, "{kind:?}");
+        visible_kinds += usize::from(entry_for("own@a.net", &event).is_some());
     }
-    assert!(seen >= 15, "a customer sees only {seen} kinds of his own");
+    assert!(
+        visible_kinds >= 15,
+        "a customer sees only {visible_kinds} kinds of his own"
+    );
 }

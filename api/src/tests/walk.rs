@@ -369,19 +369,19 @@ fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
     let schema = resolved(document, schema);
     if let Some(members) = schema["properties"].as_object() {
         let with = |name: &str, bad: Value| {
-            let mut whole = good.as_object().cloned().unwrap_or_default();
-            whole.insert(name.to_owned(), bad);
-            Value::Object(whole)
+            let mut object = good.as_object().cloned().unwrap_or_default();
+            object.insert(name.to_owned(), bad);
+            Value::Object(object)
         };
-        let mut all = vec![with("no_such_member", json!(1))];
+        let mut variants = vec![with("no_such_member", json!(1))];
         for (name, member) in members {
-            all.extend(
+            variants.extend(
                 spoiled(document, member, &good[name])
                     .into_iter()
                     .map(|bad| with(name, bad)),
             );
         }
-        return all;
+        return variants;
     }
     match schema["type"].as_str().or(schema["type"][0].as_str()) {
         Some("integer" | "number") => vec![json!(60_000), json!(4_000_000_000_u64)],

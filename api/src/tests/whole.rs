@@ -45,18 +45,18 @@ async fn a_change_that_is_overtaken_by_one_of_another_member_holds_too() {
         let host = cluster().await;
         let path = format!("{PREFIX}/{path}");
         host.world.hold_next_change();
-        let (one, other) = tokio::join!(
+        let (first_answer, second_answer) = tokio::join!(
             send(&host, method, &path, &first),
             send(&host, method, &path, &second)
         );
-        one.ok();
-        other.ok();
-        let shown = host.local().get(&path).await.ok();
+        first_answer.ok();
+        second_answer.ok();
+        let current = host.local().get(&path).await.ok();
         for (name, value) in [first, second]
             .iter()
             .flat_map(|change| change.as_object().unwrap())
         {
-            assert_eq!(&shown[name], value, "{path}");
+            assert_eq!(&current[name], value, "{path}");
         }
     }
 }
@@ -85,8 +85,8 @@ async fn the_settings_of_a_handover_are_decided_before_it() {
         .await
         .ok();
     for path in ["audit", "audit/export"] {
-        let seen = former_owner.get(&format!("/api/v1/{path}")).await.body;
-        assert!(!seen.contains("shop"), "{seen}");
+        let body = former_owner.get(&format!("/api/v1/{path}")).await.body;
+        assert!(!body.contains("shop"), "{body}");
     }
     let server = host.local().get("/api/v1/vps/bank1").await.ok();
     assert_eq!(

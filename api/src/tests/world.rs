@@ -371,8 +371,10 @@ impl Submit for World {
         body: CommandBody,
     ) -> BoxFuture<'_, Result<Accepted, SubmitError>> {
         if by.request.is_some() && std::mem::take(&mut self.state().holds_next_change) {
-            let held = self.until_another_change(self.applied());
-            return held.then(move |()| self.submit(command, by, body)).boxed();
+            let other_change = self.until_another_change(self.applied());
+            return other_change
+                .then(move |()| self.submit(command, by, body))
+                .boxed();
         }
         let overtaking = self.state().overtaking.pop_front();
         if let Some(other) = overtaking {
@@ -398,9 +400,9 @@ impl Submit for World {
     fn prepare_geo_database(
         &self,
         source: GeoSource,
-        doubts: OnSuspiciousDatabase,
+        on_suspicious: OnSuspiciousDatabase,
     ) -> BoxFuture<'_, Result<GeoDatabase, Refusal>> {
-        let prepared = match (source, doubts) {
+        let prepared = match (source, on_suspicious) {
             (GeoSource::Configured, OnSuspiciousDatabase::Refuse) => Err(Refusal {
                 code: "countries_change".to_owned(),
                 field: None,
@@ -507,17 +509,17 @@ impl Reads for World {
     fn entries(&self, query: EntryQuery) -> BoxFuture<'_, Result<EntriesFound, PastError>> {
         let state = self.state();
         let as_of = self.applied();
-        let is_after = |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at
-        {
-            None => false,
-            Some(IndexOrTime::Index(at)) => at < *index,
-            Some(IndexOrTime::Time(at)) => at < held.accepted_at,
-        };
+        let is_after =
+            |at: Option<IndexOrTime>, (index, envelope): &(LogIndex, Arc<Envelope>)| match at {
+                None => false,
+                Some(IndexOrTime::Index(at)) => at < *index,
+                Some(IndexOrTime::Time(at)) => at < envelope.accepted_at,
+            };
         let is_before =
-            |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
+            |at: Option<IndexOrTime>, (index, envelope): &(LogIndex, Arc<Envelope>)| match at {
                 None => false,
                 Some(IndexOrTime::Index(at)) => *index < at,
-                Some(IndexOrTime::Time(at)) => held.accepted_at < at,
+                Some(IndexOrTime::Time(at)) => envelope.accepted_at < at,
             };
         let fitting = state.log.iter().filter(|entry| {
             !is_after(query.until, entry)
@@ -547,9 +549,9 @@ impl Reads for World {
         since: IndexOrTime,
     ) -> BoxFuture<'_, Result<Backtested, PastError>> {
         let state = self.state();
-        let is_wanted = |(index, held): &&(LogIndex, Arc<Envelope>)| match since {
+        let is_wanted = |(index, envelope): &&(LogIndex, Arc<Envelope>)| match since {
             IndexOrTime::Index(since) => since <= *index,
-            IndexOrTime::Time(since) => since <= held.accepted_at,
+            IndexOrTime::Time(since) => since <= envelope.accepted_at,
         };
         let mut times = Vec::new();
         for (index, envelope) in state.log.iter().filter(is_wanted) {
@@ -679,13 +681,13 @@ impl Reads for World {
 
     fn feeds_listing(&self, address: IpAddr) -> Vec<crate::ports::FeedListing> {
         let network: IpNet = "198.18.7.0/24".parse().unwrap();
-        let named = crate::ports::FeedListing {
+        let listing = crate::ports::FeedListing {
             feed: Text::new(b"neighbours"),
             network,
             mode: log_format::event::RuleMode::Enforce,
         };
         if network.contains(&address) {
-            vec![named]
+            vec![listing]
         } else {
             Vec::new()
         }
@@ -698,10 +700,11 @@ impl Reads for World {
             ("127.0.0.0/8", "DE"),
             ("203.0.113.0/24", "CN"),
         ];
-        let held = |(net, _): &&(&str, &str)| net.parse::<IpNet>().unwrap().contains(&address);
+        let contains_address =
+            |(net, _): &&(&str, &str)| net.parse::<IpNet>().unwrap().contains(&address);
         known
             .iter()
-            .find(held)
+            .find(contains_address)
             .and_then(|(_, country)| Country::read(country))
     }
 

@@ -166,8 +166,11 @@ async fn a_batch_is_blocked_together_and_names_a_refused_item() {
         client.post("/api/v1/blocks/batch", &itself).await.code(),
         "never_blocked"
     );
-    let held = batch(json!([{ "address": "192.0.2.3" }, { "address": "192.0.2.2", "seconds": 1 }]));
-    let answer = client.post("/api/v1/blocks/batch", &held).await;
+    let with_blocked_address =
+        batch(json!([{ "address": "192.0.2.3" }, { "address": "192.0.2.2", "seconds": 1 }]));
+    let answer = client
+        .post("/api/v1/blocks/batch", &with_blocked_address)
+        .await;
     assert_eq!(
         (answer.status, answer.code().as_str()),
         (StatusCode::CONFLICT, "already_blocked")
@@ -262,10 +265,10 @@ async fn an_unblocked_address_can_be_allowed_temporarily() {
     );
     let refused = block(&client, json!({ "address": "2001:db8::5" })).await;
     assert_eq!(refused.code(), "allowlisted");
-    let said = refused.json()["detail"].as_str().unwrap().to_owned();
+    let detail = refused.json()["detail"].as_str().unwrap().to_owned();
     assert!(
-        said.starts_with("address: 2001:db8::5 is ") && said.contains("palisade allow remove"),
-        "{said}"
+        detail.starts_with("address: 2001:db8::5 is ") && detail.contains("palisade allow remove"),
+        "{detail}"
     );
     // The allowance is taken back by replacing it with a short one.
     assert_eq!(
@@ -321,9 +324,9 @@ async fn outages_say_what_to_do() {
 async fn settings_only_change_from_the_current_version() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let shown = client.get(SETTINGS).await;
-    assert_eq!(shown.header("etag"), "\"0\"");
-    let mut wanted = shown.json();
+    let current = client.get(SETTINGS).await;
+    assert_eq!(current.header("etag"), "\"0\"");
+    let mut wanted = current.json();
     wanted["bad_registrations_per_minute"] = json!(5);
     wanted["sip_ports"] = json!([{ "first": 5060, "last": 5062 }]);
     assert_eq!(
@@ -444,7 +447,7 @@ async fn presets_and_single_rules_can_be_changed() {
 async fn invalid_settings_name_their_field() {
     let host = Host::start();
     let client = host.local().with("if-match", "\"0\"");
-    let shown = client.get(SETTINGS).await.json();
+    let current = client.get(SETTINGS).await.json();
     for (field, value, rejection) in [
         ("sip_ports", json!([]), "empty_list"),
         (
@@ -457,7 +460,7 @@ async fn invalid_settings_name_their_field() {
         ("block_threshold", json!(33), "out_of_range"),
         ("blocked_user_agents", json!([" "]), "blank_entry"),
     ] {
-        let mut wanted = shown.clone();
+        let mut wanted = current.clone();
         wanted[field] = value;
         let answer = client.put(SETTINGS, &wanted).await;
         assert_eq!(
@@ -470,7 +473,7 @@ async fn invalid_settings_name_their_field() {
             (&json!(field), &json!(rejection))
         );
     }
-    let mut wanted = shown;
+    let mut wanted = current;
     wanted["version"] = json!(3);
     assert_eq!(
         client.put(SETTINGS, &wanted).await.json()["field"],
@@ -483,40 +486,40 @@ async fn invalid_settings_name_their_field() {
 async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let shown = client.get(SETTINGS).await.json();
+    let current = client.get(SETTINGS).await.json();
     let with = |enabled: bool, policy: &str, countries: Value| {
-        let mut wanted = shown.clone();
+        let mut wanted = current.clone();
         wanted["geo"] = json!({ "enabled": enabled, "policy": policy, "countries": countries });
         wanted.as_object_mut().unwrap().remove("version");
         wanted
     };
-    let at = |version: u64| client.clone().with("if-match", &format!("\"{version}\""));
+    let at_version = |version: u64| client.clone().with("if-match", &format!("\"{version}\""));
 
-    let refused = at(0)
+    let refused = at_version(0)
         .put(SETTINGS, &with(true, "deny", json!(["DE", "PL"])))
         .await;
     assert_eq!(
         (refused.status, refused.code().as_str()),
         (StatusCode::CONFLICT, "would_lock_out")
     );
-    let facts = refused.json();
+    let problem = refused.json();
     assert_eq!(
-        (&facts["address"], &facts["registered_sources"]),
+        (&problem["address"], &problem["registered_sources"]),
         (&json!("127.0.0.1"), &json!(17))
     );
     assert!(
-        facts["detail"]
+        problem["detail"]
             .as_str()
             .unwrap()
             .contains("your own address 127.0.0.1 (DE), 17 phones"),
-        "{facts}"
+        "{problem}"
     );
-    let phones = at(0)
+    let phones = at_version(0)
         .put(SETTINGS, &with(true, "allow", json!(["DE"])))
         .await;
     assert_eq!(phones.code(), "would_lock_out", "telephones are in PL");
     assert_eq!(
-        at(0)
+        at_version(0)
             .put(SETTINGS, &with(true, "deny", json!(["DE", "x"])))
             .await
             .code(),
@@ -525,7 +528,7 @@ async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
 
     let confirmed = format!("{SETTINGS}?confirm=true");
     assert_eq!(
-        at(0)
+        at_version(0)
             .put(&confirmed, &with(true, "deny", json!(["DE"])))
             .await
             .status,
@@ -558,14 +561,14 @@ async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
 
     // No known address is locked out by less protection, or by a country without known addresses.
     assert_eq!(
-        at(2)
+        at_version(2)
             .put(SETTINGS, &with(false, "deny", json!(["DE"])))
             .await
             .status,
         StatusCode::OK
     );
     assert_eq!(
-        at(3)
+        at_version(3)
             .put(SETTINGS, &with(true, "deny", json!(["CN"])))
             .await
             .status,
@@ -577,7 +580,7 @@ async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
         (&json!(["CN"]), &json!(null)),
         "so it stays"
     );
-    let unknown = at(4)
+    let unknown = at_version(4)
         .put(SETTINGS, &with(true, "deny", json!(["CN", "XX"])))
         .await;
     assert_eq!(unknown.code(), "invalid_field");
@@ -615,7 +618,7 @@ async fn a_patch_changes_only_what_it_names() {
     expected["preset"] = Value::Null;
     assert_eq!(expected["chosen"], false);
     expected["chosen"] = json!(true);
-    for (wrong, code) in [
+    for (invalid_patch, code) in [
         (json!([]), "invalid_json"),
         (json!({ "treshold": 5 }), "invalid_json"),
         (json!({ "block_threshold": "5" }), "invalid_json"),
@@ -623,7 +626,11 @@ async fn a_patch_changes_only_what_it_names() {
         (json!({ "webhook": null }), "invalid_field"),
         (json!({ "preset": "standard" }), "invalid_field"),
     ] {
-        assert_eq!(patch(&client, wrong.clone()).await.code(), code, "{wrong}");
+        assert_eq!(
+            patch(&client, invalid_patch.clone()).await.code(),
+            code,
+            "{invalid_patch}"
+        );
     }
     let late = client.clone().with("if-match", "\"0\"");
     assert_eq!(

@@ -89,9 +89,9 @@ impl Core {
         {
             return;
         }
-        let is_here = |at: LogPosition| log.term(at.index.get()) == Ok(at.term.get());
-        let fits = is_here(base)
-            && is_here(snapshot.at)
+        let is_in_log = |at: LogPosition| log.term(at.index.get()) == Ok(at.term.get());
+        let fits = is_in_log(base)
+            && is_in_log(snapshot.at)
             && base.index <= snapshot.at.index
             && snapshot.at.index <= self.progress.committed()
             && !snapshot.conf_state.voters.is_empty()

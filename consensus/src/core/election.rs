@@ -34,9 +34,9 @@ impl ElectionClock {
     /// Overwrites raft's timeout with the seeded one. Call this after everything that may have
     /// changed raft's state.
     pub(super) fn pin(&mut self, raft: &mut Raft<Log>) {
-        let now = (raft.term, raft.soft_state());
-        if self.seen != now {
-            self.seen = now;
+        let current_state = (raft.term, raft.soft_state());
+        if self.seen != current_state {
+            self.seen = current_state;
             self.draw();
         }
         if raft.randomized_election_timeout() != self.timeout {

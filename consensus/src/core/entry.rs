@@ -79,7 +79,7 @@ pub fn members_after(before: ConfState, entry: &LogEntry) -> ConfState {
                 change
                     .changes
                     .iter()
-                    .map(|one| (one.get_change_type(), one.node_id))
+                    .map(|single_change| (single_change.get_change_type(), single_change.node_id))
                     .collect()
             })
         }

@@ -204,7 +204,7 @@ impl Log {
         max_bytes: usize,
     ) -> Result<Vec<Entry>, wal::ReadError> {
         let until = until.min(self.end());
-        let mut room = EntryBudget::new(max_bytes);
+        let mut budget = EntryBudget::new(max_bytes);
         if from < self.start && from < until {
             let disk_until = until.min(self.start);
             let low = LogIndex::new(from);
@@ -212,26 +212,26 @@ impl Log {
             let mut found = self.reader.entries(low, high, max_bytes)?;
             let complete = found.len() as u64 == disk_until - from;
             let mut entries: Vec<Entry> = found.drain(..).map(entry::to_raft).collect();
-            if complete && entries.iter().all(|entry| room.admit(entry)) {
-                entries.extend(self.cached(disk_until, until, &mut room));
+            if complete && entries.iter().all(|entry| budget.admit(entry)) {
+                entries.extend(self.cached(disk_until, until, &mut budget));
             }
             return Ok(entries);
         }
-        Ok(self.cached(from, until, &mut room).collect())
+        Ok(self.cached(from, until, &mut budget).collect())
     }
 
     fn cached<'a>(
         &'a self,
         from: u64,
         until: u64,
-        room: &'a mut EntryBudget,
+        budget: &'a mut EntryBudget,
     ) -> impl Iterator<Item = Entry> + 'a {
         let skip = from.saturating_sub(self.start);
         self.tail
             .iter()
             .skip(usize::try_from(skip).unwrap_or(usize::MAX))
             .map(|cached| &cached.entry)
-            .take_while(move |entry| entry.index < until && room.admit(entry))
+            .take_while(move |entry| entry.index < until && budget.admit(entry))
             .cloned()
     }
 
@@ -418,8 +418,8 @@ mod tests {
             until: LogIndex,
             max_bytes: usize,
         ) -> Result<Vec<LogEntry>, wal::ReadError> {
-            let most = (max_bytes / 8).max(1);
-            let indexes = (from.get()..until.get()).take(most);
+            let max_entries = (max_bytes / 8).max(1);
+            let indexes = (from.get()..until.get()).take(max_entries);
             Ok(indexes.map(|index| entry(index, 1)).collect())
         }
 

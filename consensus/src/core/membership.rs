@@ -182,8 +182,8 @@ impl Planner<'_> {
 
     fn remove_learner(&self) -> Option<Step> {
         let mut learners = self.input.members.learners.iter();
-        let gone = learners.find(|host| !self.desired.contains_key(host))?;
-        Some(Step::Change(Change::Remove(*gone)))
+        let unwanted = learners.find(|host| !self.desired.contains_key(host))?;
+        Some(Step::Change(Change::Remove(*unwanted)))
     }
 
     fn add(&self) -> Option<Step> {
@@ -233,10 +233,10 @@ impl Planner<'_> {
             leader, successors, ..
         } = self.input;
         let candidates = self.candidates();
-        let is_well = |host: &&HostId| {
+        let is_responding = |host: &&HostId| {
             *host == leader || successors.contains(host) || candidates.contains(host)
         };
-        voters.len() < 2 * voters.iter().filter(is_well).count()
+        voters.len() < 2 * voters.iter().filter(is_responding).count()
     }
 
     fn can_do_without(&self, host: HostId) -> bool {
@@ -257,7 +257,7 @@ impl Planner<'_> {
         let Some(silent) = silent else {
             return Step::Wait;
         };
-        let with = |candidate: HostId| {
+        let voters_with = |candidate: HostId| {
             members
                 .voters
                 .iter()
@@ -266,7 +266,7 @@ impl Planner<'_> {
                 .collect::<Vec<_>>()
         };
         match self.candidates().first() {
-            Some(candidate) if self.can_decide(&with(*candidate)) => {
+            Some(candidate) if self.can_decide(&voters_with(*candidate)) => {
                 Step::Change(Change::Promote(*candidate))
             }
             Some(_) | None if self.can_do_without(*silent) => Step::Change(Change::Demote(*silent)),
@@ -310,8 +310,8 @@ impl Planner<'_> {
             .iter()
             .copied()
             .filter(|host| *host != self.input.leader);
-        let least_use = others.max_by_key(|host| (!self.input.active.contains(host), *host))?;
-        Some(Step::Change(Change::Demote(least_use)))
+        let least_useful = others.max_by_key(|host| (!self.input.active.contains(host), *host))?;
+        Some(Step::Change(Change::Demote(least_useful)))
     }
 
     /// Gives a learner a vote. An odd number of voters only gains from two more, so the first is

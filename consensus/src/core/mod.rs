@@ -192,8 +192,9 @@ impl Core {
     /// had time to elect the next leader.
     pub fn leader(&self) -> Option<HostId> {
         let raft = &self.node.raft;
-        let waits = raft.state == StateRole::Follower && !raft.promotable();
-        let is_lost = waits && ELECTIONS_WAITED * raft.election_timeout() <= raft.election_elapsed;
+        let has_no_vote = raft.state == StateRole::Follower && !raft.promotable();
+        let is_lost =
+            has_no_vote && ELECTIONS_WAITED * raft.election_timeout() <= raft.election_elapsed;
         if is_lost {
             None
         } else {
@@ -354,8 +355,8 @@ impl Core {
             return;
         }
         // Once a proposal is refused as busy, later ones are refused too, which keeps their order.
-        let mut blanket = self.refusal();
-        let mut room = self.uncommitted_room();
+        let mut refusal_for_all = self.refusal();
+        let mut free_bytes = self.uncommitted_room();
         let mut tickets = Vec::new();
         let mut entries = Vec::new();
         for Proposal { ticket, data } in proposals {
@@ -363,14 +364,14 @@ impl Core {
             let reason = if bytes == 0 || bytes > MAX_PROPOSAL_BYTES {
                 Some(Refusal::Size { bytes })
             } else {
-                blanket = blanket.or((room < bytes).then_some(Refusal::Busy));
-                blanket
+                refusal_for_all = refusal_for_all.or((free_bytes < bytes).then_some(Refusal::Busy));
+                refusal_for_all
             };
             if let Some(reason) = reason {
                 effects.push(Effect::Refused { ticket, reason });
                 continue;
             }
-            room -= bytes;
+            free_bytes -= bytes;
             entries.push(Entry {
                 data,
                 ..Entry::default()
@@ -500,20 +501,21 @@ impl Core {
     /// Updates `leadership`, and emits [`Effect::LeaderLost`] if a leadership of this host has
     /// ended.
     fn note_lost(&mut self, effects: &mut Vec<Effect>) {
-        let now = self.leads().then(|| Term::new(self.node.raft.term));
-        let held = match self.leadership {
+        let current_term = self.leads().then(|| Term::new(self.node.raft.term));
+        let previous_term = match self.leadership {
             Leadership::None => None,
             Leadership::Elected { term } | Leadership::Ready { term } => Some(term),
         };
-        if held == now {
+        if previous_term == current_term {
             return;
         }
         self.outstanding.clear();
-        if let Some(term) = held {
+        if let Some(term) = previous_term {
             tracing::info!(host = %self.host, %term, "leadership lost");
             effects.push(Effect::LeaderLost { term });
         }
-        self.leadership = now.map_or(Leadership::None, |term| Leadership::Elected { term });
+        self.leadership =
+            current_term.map_or(Leadership::None, |term| Leadership::Elected { term });
     }
 
     /// Emits [`Effect::LeaderReady`] once an entry of this leader's own term is committed.

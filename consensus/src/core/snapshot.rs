@@ -101,8 +101,8 @@ impl Parked {
     pub(super) fn park(&mut self, message: Message) -> Parking {
         let point = SnapshotPoint::from_raft(message.get_snapshot());
         let parking = match &self.0 {
-            Some((waiting, held))
-                if message.term < held.term || point.at.index < waiting.at.index =>
+            Some((waiting, parked_message))
+                if message.term < parked_message.term || point.at.index < waiting.at.index =>
             {
                 return Parking::Known;
             }
@@ -138,11 +138,11 @@ impl Outstanding {
 
     /// Counts one tick. Returns the hosts whose snapshots have expired.
     pub(super) fn tick(&mut self) -> Vec<HostId> {
-        for left in self.0.values_mut() {
-            *left = left.saturating_sub(1);
+        for ticks_left in self.0.values_mut() {
+            *ticks_left = ticks_left.saturating_sub(1);
         }
         self.0
-            .extract_if(.., |_, left| *left == 0)
+            .extract_if(.., |_, ticks_left| *ticks_left == 0)
             .map(|(host, _)| host)
             .collect()
     }

@@ -73,7 +73,7 @@ fn proposals_of_one_turn_share_one_message_for_each_follower() {
     let appends = cluster
         .network
         .iter()
-        .filter(|letter| !letter.message.entries.is_empty());
+        .filter(|in_flight| !in_flight.message.entries.is_empty());
     assert_eq!(appends.count(), 2);
     assert_eq!(cluster.hosts[&host(1)].requests.len(), 1);
     cluster.settle();
@@ -217,13 +217,13 @@ fn the_election_timeout_waits_for_a_slow_disk() {
 #[test]
 fn a_leader_is_ready_after_the_entry_of_its_own_term() {
     let cluster = Cluster::led_by_first(3);
-    let told: Vec<_> = cluster
+    let effects: Vec<_> = cluster
         .told(host(1))
         .iter()
         .map(|effect| format!("{effect:?}"))
         .collect();
     assert_eq!(
-        told,
+        effects,
         [
             "Committed { upto: LogIndex(1) }",
             "LeaderReady { term: Term(1) }"
@@ -250,22 +250,22 @@ fn the_term_shows_which_entries_of_a_lost_leader_were_committed() {
     cluster.settle();
     cluster.cut.clear();
     cluster.ticks(6);
-    let told = cluster.told(host(1));
-    let lost = told
+    let effects = cluster.told(host(1));
+    let leader_lost_at = effects
         .iter()
         .position(|effect| matches!(effect, Effect::LeaderLost { term } if *term == Term::new(1)));
-    let passed = told
+    let committed_at = effects
         .iter()
         .position(|effect| matches!(effect, Effect::Committed { upto } if position.index <= *upto));
     assert!(
-        lost.unwrap() < passed.unwrap(),
+        leader_lost_at.unwrap() < committed_at.unwrap(),
         "the loss is reported before the watermark passes"
     );
-    let found = cluster.hosts[&host(1)]
+    let entries = cluster.hosts[&host(1)]
         .core
         .entries(position.index, position.index.next(), 1)
         .unwrap();
-    assert_ne!(found[0].term, position.term);
+    assert_ne!(entries[0].term, position.term);
     assert_eq!(cluster.data(host(1)), [b"kept"]);
 }
 
@@ -275,7 +275,7 @@ fn lost_leadership_is_reported_before_the_next_leaders_commits() {
     cluster.cut = [2, 3].map(host).into();
     cluster.propose(host(1), &[b"in doubt"]);
     cluster.settle();
-    let before = cluster.told(host(1)).len();
+    let effects_before = cluster.told(host(1)).len();
     // One message both ends the leadership and moves the commit index.
     let message = Box::new(Message {
         msg_type: MessageType::MsgHeartbeat,
@@ -292,10 +292,13 @@ fn lost_leadership_is_reported_before_the_next_leaders_commits() {
             message,
         },
     );
-    let told = &cluster.told(host(1))[before..];
+    let effects = &cluster.told(host(1))[effects_before..];
     assert!(
-        matches!(told, [Effect::LeaderLost { .. }, Effect::Committed { .. }]),
-        "{told:?}"
+        matches!(
+            effects,
+            [Effect::LeaderLost { .. }, Effect::Committed { .. }]
+        ),
+        "{effects:?}"
     );
 }
 
@@ -304,8 +307,11 @@ fn a_leader_without_a_quorum_steps_down() {
     let mut cluster = Cluster::led_by_first(3);
     cluster.cut.insert(host(1));
     cluster.ticks(25);
-    let lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
-    assert_eq!(cluster.told(host(1)).iter().filter(lost).count(), 1);
+    let is_leader_lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
+    assert_eq!(
+        cluster.told(host(1)).iter().filter(is_leader_lost).count(),
+        1
+    );
     assert_ne!(cluster.status(host(1)).role, Role::Leader);
 }
 
@@ -323,8 +329,11 @@ fn a_returning_host_does_not_unseat_the_leader() {
         (cluster.leader(), cluster.status(host(1)).term),
         (Some(host(1)), Term::new(1))
     );
-    let lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
-    assert_eq!(cluster.told(host(1)).iter().find(lost).map(drop), None);
+    let is_leader_lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
+    assert_eq!(
+        cluster.told(host(1)).iter().find(is_leader_lost).map(drop),
+        None
+    );
 }
 
 #[test]
@@ -435,10 +444,10 @@ fn a_read_returns_an_index_that_covers_all_acknowledged_entries() {
             reads(&cluster, id),
             tickets.map(|ticket| (ticket, Some(index(2))))
         );
-        let asked = usize::from(id != host(1));
+        let expected_requests = usize::from(id != host(1));
         assert_eq!(
             cluster.count(MessageType::MsgReadIndex),
-            asked,
+            expected_requests,
             "one question for both"
         );
     }
@@ -463,8 +472,8 @@ fn reads_that_raft_drops_silently_are_answered() {
         for id in [1, 2, 3].map(host) {
             cluster.write(id);
         }
-        let letter = cluster.network.pop_front().unwrap();
-        cluster.deliver(letter);
+        let in_flight = cluster.network.pop_front().unwrap();
+        cluster.deliver(in_flight);
     }
     cluster.input(
         host(1),
@@ -500,7 +509,7 @@ fn an_answer_to_a_read_before_a_restart_is_ignored() {
             ticket: Ticket::new(1),
         },
     );
-    let question = cluster.network.pop_back().unwrap();
+    let first_request = cluster.network.pop_back().unwrap();
     cluster.crash(host(2), 1);
     cluster.ticks(3);
     cluster.input(
@@ -509,12 +518,12 @@ fn an_answer_to_a_read_before_a_restart_is_ignored() {
             ticket: Ticket::new(2),
         },
     );
-    let second = cluster.network.pop_back().unwrap();
+    let second_request = cluster.network.pop_back().unwrap();
     assert_ne!(
-        question.message.entries[0].data,
-        second.message.entries[0].data
+        first_request.message.entries[0].data,
+        second_request.message.entries[0].data
     );
-    cluster.deliver(question);
+    cluster.deliver(first_request);
     cluster.settle();
     assert_eq!(reads(&cluster, host(2)), []);
 }
@@ -528,10 +537,10 @@ fn a_follower_forwards_no_request_of_other_hosts() {
             ticket: Ticket::new(1),
         },
     );
-    let question = cluster.network.pop_back().unwrap().message;
-    assert_eq!(question.msg_type, MessageType::MsgReadIndex);
+    let request = cluster.network.pop_back().unwrap().message;
+    assert_eq!(request.msg_type, MessageType::MsgReadIndex);
     // Host 3 was the leader when the request was sent.
-    let message = Box::new(Message { to: 3, ..*question });
+    let message = Box::new(Message { to: 3, ..*request });
     cluster.input(
         host(3),
         Input::Peer {
@@ -682,16 +691,16 @@ fn large_appends_are_split() {
             for id in [1, 2, 3].map(host) {
                 cluster.write(id);
             }
-            if let Some(letter) = cluster.network.pop_front() {
+            if let Some(in_flight) = cluster.network.pop_front() {
                 largest = largest.max(
-                    letter
+                    in_flight
                         .message
                         .entries
                         .iter()
                         .map(|entry| entry.data.len())
                         .sum(),
                 );
-                cluster.deliver(letter);
+                cluster.deliver(in_flight);
             }
         }
     }
@@ -846,6 +855,6 @@ fn reads(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Option<LogIndex>)> {
     })
 }
 
-fn told<T>(cluster: &Cluster, id: HostId, wanted: impl Fn(&Effect) -> Option<T>) -> Vec<T> {
-    cluster.told(id).iter().filter_map(wanted).collect()
+fn told<T>(cluster: &Cluster, id: HostId, extract: impl Fn(&Effect) -> Option<T>) -> Vec<T> {
+    cluster.told(id).iter().filter_map(extract).collect()
 }

@@ -145,9 +145,9 @@ impl BulkClient {
             .1
             .peer_certificates()
             .and_then(<[_]>::first);
-        let named =
+        let certified_host =
             certificate.and_then(|certificate| tls::host_of(certificate, identity.cluster).ok());
-        if named != Some(host) {
+        if certified_host != Some(host) {
             return Err(BulkError::Broken { host });
         }
         let mut client = Self { stream, host };

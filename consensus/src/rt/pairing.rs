@@ -125,13 +125,13 @@ pub(super) async fn accept(
     let stream = start
         .into_stream(Arc::new(without_resumption(config, PAIRING_ALPN)))
         .await?;
-    let shown = stream
+    let certificate = stream
         .get_ref()
         .1
         .peer_certificates()
         .and_then(<[_]>::first)
         .ok_or_else(unknown)?;
-    let pin = key_hash(shown).map_err(io::Error::other)?;
+    let pin = key_hash(certificate).map_err(io::Error::other)?;
     Ok((
         PairingClient { pairing, pin },
         RawStream::new(stream.into()),
@@ -155,8 +155,9 @@ impl KeyVerifier {
         })
     }
 
-    fn check(&self, shown: &CertificateDer<'_>) -> Result<(), TlsError> {
-        let is_right = key_hash(shown).is_ok_and(|hash| self.pin.is_none_or(|pin| pin == hash));
+    fn check(&self, certificate: &CertificateDer<'_>) -> Result<(), TlsError> {
+        let is_right =
+            key_hash(certificate).is_ok_and(|hash| self.pin.is_none_or(|pin| pin == hash));
         is_right.then_some(()).ok_or(TlsError::InvalidCertificate(
             CertificateError::UnknownIssuer,
         ))

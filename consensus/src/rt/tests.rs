@@ -35,10 +35,10 @@ const TICK: Duration = Duration::from_millis(20);
 async fn three_hosts_agree_and_a_returning_one_catches_up() {
     let mut cluster = Cluster::start().await;
     cluster.write(0..300).await;
-    let away = cluster.follower().await;
-    cluster.stop(away).await;
+    let stopped_host = cluster.follower().await;
+    cluster.stop(stopped_host).await;
     cluster.write(300..500).await;
-    cluster.start_host(away);
+    cluster.start_host(stopped_host);
     cluster.write(0..500).await;
     for host in [1, 2, 3].map(HostId::new) {
         cluster.stop(host).await;
@@ -158,7 +158,7 @@ impl Cluster {
         };
         let transport =
             Transport::start(&Handle::current(), config, listener, inbox.clone()).unwrap();
-        let (read, seen) = watch::channel(Vec::new());
+        let (read, read_receiver) = watch::channel(Vec::new());
         // The seed is mixed with the host's number. The plain number as a seed would give all hosts
         // the same timeouts, and votes would split.
         let seed = host.get() << 32;
@@ -200,7 +200,7 @@ impl Cluster {
             transport,
             driver: std::thread::spawn(move || driver.drive(receiver)),
             ticks,
-            read: seen,
+            read: read_receiver,
         };
         self.running.insert(host, running);
     }
@@ -314,11 +314,12 @@ impl Driver {
                 inputs.insert(0, Input::Persisted { number: persisted });
             }
             self.core.handle_all(inputs.into_iter(), &mut effects);
-            let lost: Vec<_> = effects
+            let unreachable_inputs: Vec<_> = effects
                 .drain(..)
                 .filter_map(|effect| self.perform(effect))
                 .collect();
-            self.core.handle_all(lost.into_iter(), &mut effects);
+            self.core
+                .handle_all(unreachable_inputs.into_iter(), &mut effects);
         }
     }
 

@@ -180,21 +180,21 @@ impl TlsSetup {
             })
         };
         let verifier = Arc::new(ClusterVerifier::new(&tls.ca_pem, cluster, &provider)?);
-        let late = Arc::new(ClusterVerifier {
+        let lenient_verifier = Arc::new(ClusterVerifier {
             grace: RENEW_GRACE,
             ..(*verifier).clone()
         });
-        let library = |source| match matches!(source, TlsError::InconsistentKeys(_)) {
+        let library_error = |source| match matches!(source, TlsError::InconsistentKeys(_)) {
             true => TlsSetupError::OtherKey,
             false => TlsSetupError::Library { source },
         };
         let mut client = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(library)?
+            .map_err(library_error)?
             .dangerous()
             .with_custom_certificate_verifier(Arc::clone(&verifier) as Arc<dyn ServerCertVerifier>)
             .with_client_auth_cert(chain.clone(), key()?)
-            .map_err(library)?;
+            .map_err(library_error)?;
         // Every connection checks the certificates again, so that an old session gives no access.
         client.resumption = Resumption::disabled();
         client.alpn_protocols = vec![ALPN.to_vec()];
@@ -203,10 +203,10 @@ impl TlsSetup {
         let server = |clients: Arc<dyn ClientCertVerifier>, chain, alpn| {
             let config = ServerConfig::builder_with_provider(Arc::clone(&provider))
                 .with_protocol_versions(&[&rustls::version::TLS13])
-                .map_err(library)?
+                .map_err(library_error)?
                 .with_client_cert_verifier(clients)
                 .with_single_cert(chain, key()?)
-                .map_err(library)?;
+                .map_err(library_error)?;
             Ok(Arc::new(without_resumption(config, alpn)))
         };
         let mut long_chain = chain.clone();
@@ -219,7 +219,7 @@ impl TlsSetup {
                 chain.clone(),
                 ALPN,
             )?,
-            renew_server: server(late, chain, RENEW_ALPN)?,
+            renew_server: server(lenient_verifier, chain, RENEW_ALPN)?,
             join_server: server(
                 WebPkiClientVerifier::no_client_auth(),
                 long_chain,
@@ -288,18 +288,18 @@ pub fn authority_of(
     at: UnixTime,
 ) -> Result<Option<[u8; 32]>, TlsSetupError> {
     let algorithms = ring::default_provider().signature_verification_algorithms;
-    let shown = certificates(cert_pem, "certificate")?;
-    let shown = shown.first().ok_or(TlsSetupError::Missing {
+    let certificate = certificates(cert_pem, "certificate")?;
+    let certificate = certificate.first().ok_or(TlsSetupError::Missing {
         what: "certificate",
     })?;
-    let shown =
-        EndEntityCert::try_from(shown).map_err(|source| TlsSetupError::Authority { source })?;
+    let certificate = EndEntityCert::try_from(certificate)
+        .map_err(|source| TlsSetupError::Authority { source })?;
     for authority in certificates(ca_pem, "authority")? {
         let anchor = anchor_from_trusted_cert(&authority)
             .map_err(|source| TlsSetupError::Authority { source })?;
         let usage = KeyUsage::server_auth();
         let anchors = [anchor];
-        if shown
+        if certificate
             .verify_for_usage(algorithms.all, &anchors, &[], at, usage, None, None)
             .is_ok()
         {
@@ -485,7 +485,7 @@ impl ClientCertVerifier for ClusterVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, TlsError> {
         let verify = |at| self.verify(end_entity, intermediates, at, KeyUsage::client_auth());
-        let then = UnixTime::since_unix_epoch(
+        let grace_start = UnixTime::since_unix_epoch(
             Duration::from_secs(now.as_secs()).saturating_sub(self.grace),
         );
         // The certificate must be valid now, or have been valid at the beginning of the grace
@@ -494,7 +494,7 @@ impl ClientCertVerifier for ClusterVerifier {
             if self.grace.is_zero() {
                 Err(error)
             } else {
-                verify(then)
+                verify(grace_start)
             }
         })?;
         Ok(ClientCertVerified::assertion())

@@ -202,7 +202,7 @@ impl Transport {
         let listen = |source| TransportError::Listen { source };
         listener.set_nonblocking(true).map_err(listen)?;
         let address = listener.local_addr().map_err(listen)?;
-        let _inside = runtime.enter();
+        let _runtime_guard = runtime.enter();
         let listener = tokio::net::TcpListener::from_std(listener).map_err(listen)?;
         let (peers, peers_seen) = watch::channel(peers);
         let (stop, stop_seen) = watch::channel(false);
@@ -346,15 +346,15 @@ impl Shared {
 
     /// Whether a member listens at this address. Most members also dial from there.
     fn origin(&self, address: IpAddr) -> Origin {
-        let is_it = |known: &SocketAddr| known.ip().to_canonical() == address.to_canonical();
+        let has_this_ip = |known: &SocketAddr| known.ip().to_canonical() == address.to_canonical();
         let peers = self.peers.borrow();
         let paths = &self.services.paths;
-        let is_further = |(host, said): (&HostId, &Vec<SocketAddr>)| {
-            said.iter().any(is_it) && paths.usable(*host, &peers).iter().any(is_it)
+        let is_further = |(host, announced): (&HostId, &Vec<SocketAddr>)| {
+            announced.iter().any(has_this_ip) && paths.usable(*host, &peers).iter().any(has_this_ip)
         };
-        let is_one = peers.values().any(|peer| is_it(&peer.address))
+        let is_member = peers.values().any(|peer| has_this_ip(&peer.address))
             || paths.further().iter().any(is_further);
-        if is_one {
+        if is_member {
             Origin::Member
         } else {
             Origin::Elsewhere
@@ -378,10 +378,10 @@ impl Shared {
 
     /// Forgets the further addresses of removed hosts.
     fn forget_removed(&self) {
-        let mut kept: BTreeSet<HostId> = self.peers.borrow().keys().copied().collect();
+        let mut known_hosts: BTreeSet<HostId> = self.peers.borrow().keys().copied().collect();
         // A host that has just joined may be connected before it is a known member.
-        kept.extend(self.lock_links().keys());
-        self.services.paths.keep(|host| kept.contains(&host));
+        known_hosts.extend(self.lock_links().keys());
+        self.services.paths.keep(|host| known_hosts.contains(&host));
     }
 
     /// Whether this host knows that the other one was removed.
@@ -404,9 +404,9 @@ impl Shared {
         self.is_among(&self.peers.borrow(), host)
     }
 
-    /// Whether the log has an incarnation of the host that differs from `shown`.
-    fn has_other_incarnation(&self, host: HostId, shown: Incarnation) -> bool {
-        is_another(&self.peers.borrow(), host, shown)
+    /// Whether the log has an incarnation of the host that differs from `presented`.
+    fn has_other_incarnation(&self, host: HostId, presented: Incarnation) -> bool {
+        is_another(&self.peers.borrow(), host, presented)
     }
 
     fn is_among(&self, peers: &Peers, host: HostId) -> bool {
@@ -464,9 +464,9 @@ fn bind_datagrams(address: SocketAddr) -> Option<UdpSocket> {
         .ok()
 }
 
-fn is_another(peers: &Peers, host: HostId, shown: Incarnation) -> bool {
+fn is_another(peers: &Peers, host: HostId, presented: Incarnation) -> bool {
     let known = peers.get(&host).and_then(|peer| peer.incarnation);
-    known.is_some_and(|known| known != shown)
+    known.is_some_and(|known| known != presented)
 }
 
 /// Receives all inputs from peers.
@@ -490,9 +490,9 @@ async fn supervise(
 ) {
     let slots = Slots::new();
     let paths = &shared.services.paths;
-    let mut further = Listeners::default();
+    let mut further_listeners = Listeners::default();
     let mut offered = paths.offered.subscribe();
-    further.follow(paths, main_address);
+    further_listeners.follow(paths, main_address);
     let mut peers = shared.peers.clone();
     let mut tasks = JoinSet::new();
     let mut dialled = BTreeSet::new();
@@ -510,17 +510,17 @@ async fn supervise(
                 tasks.spawn(dial::keep_connected(Arc::clone(&shared), peer));
             }
         }
-        let (accepted, is_for_all) = tokio::select! {
+        let (accepted, is_main_listener) = tokio::select! {
             () = shared.stopped() => break,
             changed = peers.changed() => if changed.is_err() { break } else { continue },
             Ok(()) = offered.changed() => {
-                further.follow(paths, main_address);
+                further_listeners.follow(paths, main_address);
                 shared.forget_removed();
                 continue;
             }
             Some(_) = tasks.join_next() => continue,
             accepted = listener.accept() => (accepted, true),
-            accepted = further.accept() => (accepted, false),
+            accepted = further_listeners.accept() => (accepted, false),
         };
         let (stream, source) = match accepted {
             Ok((stream, address)) => (stream, address.ip()),
@@ -533,7 +533,7 @@ async fn supervise(
         let origin = shared.origin(source);
         // Phones and guests share the networks of the further addresses, so only connections from
         // members' addresses get a handshake there.
-        if !is_for_all && origin == Origin::Elsewhere {
+        if !is_main_listener && origin == Origin::Elsewhere {
             tracing::debug!(%source, "a stranger at a further address; closing its connection");
             continue;
         }
@@ -547,6 +547,6 @@ async fn supervise(
             None => tracing::debug!(%source, "too many unauthenticated connections; closing one"),
         }
     }
-    drop((listener, further));
+    drop((listener, further_listeners));
     while tasks.join_next().await.is_some() {}
 }

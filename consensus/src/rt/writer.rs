@@ -213,8 +213,8 @@ where
 
     /// Waits for a request and does maintenance meanwhile; `None` once there will be no more.
     fn wait(&mut self) -> Result<Option<PersistRequest>, WriterError> {
-        if let Some(held) = self.held.take() {
-            return Ok(Some(held));
+        if let Some(request) = self.held.take() {
+            return Ok(Some(request));
         }
         let mut idle_steps = 0_u32;
         loop {
@@ -252,12 +252,12 @@ where
     fn write(&mut self, gathered: Gathered) -> Result<(), WriterError> {
         self.hard_state = gathered.hard_state().unwrap_or(self.hard_state);
         gathered.write(&mut self.wal, self.hard_state)?;
-        let (number, then) = gathered.into_released();
+        let (number, messages) = gathered.into_released();
         // The number is stored before the messages are sent, so that it is up to date when an
         // answer to one of them arrives.
         self.durable.number.fetch_max(number, Ordering::Release);
         self.note_written();
-        for (to, message) in then {
+        for (to, message) in messages {
             (self.output)(to, message);
         }
         (self.wake)();

@@ -62,7 +62,7 @@ pub fn rebuild_sidecar<D: Disk>(
     disk: &D,
     data: &Path,
     seal: &Seal,
-    before: Option<&Seal>,
+    previous_seal: Option<&Seal>,
 ) -> Result<bool, ChapterError> {
     let directory = directory_of(data, seal.chapter);
     for part in Part::ALL {
@@ -71,7 +71,7 @@ pub fn rebuild_sidecar<D: Disk>(
             return Ok(false);
         }
     }
-    match install(disk, data, seal, before) {
+    match install(disk, data, seal, previous_seal) {
         Ok(()) => Ok(true),
         Err(error) if error.is_damage() => Ok(false),
         Err(error) => Err(error),
@@ -92,12 +92,12 @@ pub fn unseal<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<
 /// Whether this host's sidecar marks a chapter's attack data as erased; `false` if the sidecar is
 /// unreadable.
 pub fn is_noted_erased<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> bool {
-    let note = Sidecar::read(disk, &directory_of(data, chapter), chapter);
-    note.is_ok_and(|sidecar| sidecar.is_erased(Part::Class(Class::Attack)))
+    let stored = Sidecar::read(disk, &directory_of(data, chapter), chapter);
+    stored.is_ok_and(|sidecar| sidecar.is_erased(Part::Class(Class::Attack)))
 }
 
 /// Whether another host has erased a part of its chapter, according to its file
 /// [`FILES`](super::FILES).
-pub fn is_erased_in_sidecar(note: &[u8], part: Part) -> bool {
-    Sidecar::of(note).is_some_and(|sidecar| part.is_erasable() && sidecar.is_erased(part))
+pub fn is_erased_in_sidecar(sidecar_bytes: &[u8], part: Part) -> bool {
+    Sidecar::of(sidecar_bytes).is_some_and(|sidecar| part.is_erasable() && sidecar.is_erased(part))
 }

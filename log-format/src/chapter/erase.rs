@@ -59,8 +59,8 @@ fn erase_one<D: Disk>(
         Err(ChapterError::Missing { .. }) => return Ok(Erasure::Before),
         read => read?,
     };
-    let is_here = is_there(disk, &path)?;
-    if sidecar.is_erased(part) && !is_here {
+    let file_exists = is_there(disk, &path)?;
+    if sidecar.is_erased(part) && !file_exists {
         return Ok(Erasure::Before);
     }
     sidecar.erase(part);
@@ -73,8 +73,8 @@ fn erase_one<D: Disk>(
         written => written?,
     }
     #[cfg(bug = "erased_file_kept")]
-    let is_here = is_here && !crate::planted::is_on("erased_file_kept");
-    if is_here {
+    let file_exists = file_exists && !crate::planted::is_on("erased_file_kept");
+    if file_exists {
         disk.remove(&path)?;
         disk.sync_dir(&directory)?;
     }

@@ -83,12 +83,12 @@ pub fn install<D: Disk>(
         });
     }
     let directory = make_directory(disk, data, seal.chapter)?;
-    let known = Sidecar::read(disk, &directory, seal.chapter).unwrap_or_default();
+    let old_sidecar = Sidecar::read(disk, &directory, seal.chapter).unwrap_or_default();
     let mut sidecar = Sidecar::default();
     let mut staged = Vec::new();
     let mut files: [Option<FrameReader<D::File>>; 4] = [const { None }; 4];
     for ((part, summary), slot) in Part::ALL.into_iter().zip(seal.parts).zip(&mut files) {
-        let is_erased = part.is_erasable() && known.is_erased(part);
+        let is_erased = part.is_erasable() && old_sidecar.is_erased(part);
         if is_erased {
             // The other host still had data that is erased here.
             disk::remove_if_there(disk, &new_name(&directory, part.file_name()))?;
@@ -143,12 +143,12 @@ fn find<D: Disk>(
     part: Part,
 ) -> Result<Option<(D::File, FileSource)>, ChapterError> {
     let name = part.file_name();
-    for (path, place) in [
+    for (path, source) in [
         (new_name(directory, name), FileSource::Staged),
         (directory.join(name), FileSource::Here),
     ] {
         if is_there(disk, &path)? {
-            return Ok(Some((disk.open(&path, Access::Read)?, place)));
+            return Ok(Some((disk.open(&path, Access::Read)?, source)));
         }
     }
     Ok(None)

@@ -119,7 +119,7 @@ impl<F: DiskFile> Pruner<F> {
                 .run
                 .iter()
                 .chain([&subtree])
-                .map(|other_subtree| other_subtree.leaves())
+                .map(|pending| pending.leaves())
                 .sum::<u64>();
         while let Some(left) = self
             .run

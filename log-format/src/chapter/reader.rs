@@ -175,9 +175,9 @@ pub(super) fn open_part<D: Disk>(
     let open = |path: &Path| open_file(disk, path, seal, part, sidecar);
     let opened = open(&directory.join(part.file_name()));
     // A pruned file is recorded in the sidecar before it is renamed into place.
-    let is_renamed = |error: &ChapterError| error.is_damage() && sidecar.is_erased(part);
+    let may_await_rename = |error: &ChapterError| error.is_damage() && sidecar.is_erased(part);
     match opened {
-        Err(error) if is_renamed(&error) => {
+        Err(error) if may_await_rename(&error) => {
             open(&new_name(directory, part.file_name())).or(Err(error))
         }
         opened => opened,
@@ -204,8 +204,9 @@ fn open_file<D: Disk>(
         opened => opened?,
     };
     let expected = sidecar.sum(part);
-    let unread = |error| ChapterError::of_read(chapter, name, error);
-    let is_damaged = file.length()? != expected.length || sum(&file).map_err(unread)? != expected;
+    let read_error = |error| ChapterError::of_read(chapter, name, error);
+    let is_damaged =
+        file.length()? != expected.length || sum(&file).map_err(read_error)? != expected;
     #[cfg(bug = "damaged_chapter_passes")]
     let is_damaged = is_damaged && !crate::planted::is_on("damaged_chapter_passes");
     if is_damaged {

@@ -70,11 +70,11 @@ impl EventPart<'_> {
 
     /// The event's leaf in its class's Merkle tree. `payload` includes the salt, if there is one.
     pub fn leaf(&self, payload: &[u8]) -> Hash {
-        let (before, observed_at) = self.header.split_at_checked(5).unwrap_or_default();
+        let (kind_schema_class, observed_at) = self.header.split_at_checked(5).unwrap_or_default();
         merkle::leaf([
             self.index.get().to_le_bytes().as_slice(),
             &self.ordinal.to_le_bytes(),
-            before,
+            kind_schema_class,
             &self.accepted_at.nanos().to_le_bytes(),
             observed_at,
             payload,
@@ -247,9 +247,9 @@ fn split_envelope(
     record: &mut Vec<u8>,
     payloads: &mut Vec<Option<Vec<u8>>>,
 ) -> Result<(), SplitError> {
-    let short = SplitError::Envelope("it is cut short");
+    let truncated = SplitError::Envelope("it is cut short");
     let mut fields = Fields::new(data);
-    let header = fields.array::<HEADER_LENGTH>().ok_or(short)?;
+    let header = fields.array::<HEADER_LENGTH>().ok_or(truncated)?;
     let [version, flags, .., low, high] = header;
     let count = u16::from_le_bytes([low, high]);
     if (version, flags) != (VERSION, 0) || usize::from(count) > MAX_EVENTS {
@@ -259,21 +259,23 @@ fn split_envelope(
     }
     record.extend(header);
     for _ in 0..count {
-        let event = fields.array::<EVENT_HEADER>().ok_or(short)?;
+        let event = fields.array::<EVENT_HEADER>().ok_or(truncated)?;
         let [_, _, _, _, class, ..] = event;
         let class =
             Class::from_code(class).ok_or(SplitError::Envelope("it has an unknown class"))?;
         let salt = if class.is_erasable() {
-            fields.slice(SALT).ok_or(short)?
+            fields.slice(SALT).ok_or(truncated)?
         } else {
             &[]
         };
-        let length = usize::try_from(fields.u32().ok_or(short)?).unwrap_or(usize::MAX);
+        let length = usize::try_from(fields.u32().ok_or(truncated)?).unwrap_or(usize::MAX);
         if length > MAX_PAYLOAD {
             return Err(SplitError::Size(length));
         }
         record.extend(event);
-        payloads.push(Some([salt, fields.slice(length).ok_or(short)?].concat()));
+        payloads.push(Some(
+            [salt, fields.slice(length).ok_or(truncated)?].concat(),
+        ));
     }
     if fields.left() == 0 {
         Ok(())

@@ -313,11 +313,11 @@ impl<F: DiskFile> FrameReader<F> {
     }
 
     fn check_end(&mut self) -> Result<(), ChapterError> {
-        let more = self
+        let extra_bytes = self
             .decoder
             .read(&mut [0])
             .map_err(|error| damage(error, self.chapter, self.part))?;
-        if more == 0 && (self.raw == self.expected.raw || self.erased_until != 0) {
+        if extra_bytes == 0 && (self.raw == self.expected.raw || self.erased_until != 0) {
             return Ok(());
         }
         Err(self.damaged("it is longer or shorter than the seal says"))

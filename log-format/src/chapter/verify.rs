@@ -30,7 +30,7 @@ pub fn verify<D: Disk>(
     seal: &Seal,
 ) -> Result<VerifiedChapter, ChapterError> {
     let mut reader = ChapterReader::open(disk, data, seal)?;
-    let checked = compare(&mut reader)?;
+    let counts = compare(&mut reader)?;
     let attack = Part::Class(Class::Attack);
     let path = directory_of(data, seal.chapter).join(attack.file_name());
     if reader.is_erased(Class::Attack) && is_there(disk, &path)? {
@@ -41,7 +41,7 @@ pub fn verify<D: Disk>(
             what,
         });
     }
-    Ok(checked)
+    Ok(counts)
 }
 
 /// Verifies a chapter that is already open.
@@ -51,7 +51,7 @@ pub(super) fn compare<D: Disk>(
     let seal = reader.seal().clone();
     let mut trees: [Tree; 4] = Default::default();
     let [entries, classes @ ..] = &mut trees;
-    let mut checked = VerifiedChapter {
+    let mut counts = VerifiedChapter {
         entries: 0,
         events: 0,
         erased: 0,
@@ -64,21 +64,21 @@ pub(super) fn compare<D: Disk>(
             payloads,
             subtrees,
         } = &split;
-        checked.is_pruned |= !subtrees.is_empty();
+        counts.is_pruned |= !subtrees.is_empty();
         entries.push(merkle::leaf([record.as_slice()]));
-        checked.entries += 1;
+        counts.entries += 1;
         let parts = Split::events(record).unwrap_or_default();
         for (event, payload) in parts.iter().zip(payloads) {
-            checked.events += 1;
+            counts.events += 1;
             match (payload, classes.get_mut(class_place(event.class))) {
                 (Some(payload), Some(tree)) => tree.push(event.leaf(payload)),
                 (None, Some(tree)) => {
                     if let Some(subtree) = split.subtree_at(event.ordinal) {
                         tree.push_subtree(subtree);
                     }
-                    checked.erased += 1;
+                    counts.erased += 1;
                 }
-                (_, None) => checked.erased += 1,
+                (_, None) => counts.erased += 1,
             }
         }
         last = Split::index(record);
@@ -102,5 +102,5 @@ pub(super) fn compare<D: Disk>(
             what,
         });
     }
-    Ok(checked)
+    Ok(counts)
 }

@@ -82,8 +82,8 @@ fn number(fields: &mut Fields<'_>) -> Option<u32> {
 }
 
 #[inline]
-fn variant<T: Copy>(fields: &mut Fields<'_>, all: &[T]) -> Option<T> {
-    all.get(usize::from(fields.u8()?)).copied()
+fn variant<T: Copy>(fields: &mut Fields<'_>, variants: &[T]) -> Option<T> {
+    variants.get(usize::from(fields.u8()?)).copied()
 }
 
 #[inline]
@@ -106,16 +106,16 @@ mod tests {
             let bytes = pack(Kind::AttackObserved, &attack).unwrap();
             assert_eq!(read(&bytes), Some(attack));
             assert_eq!(read(&[&bytes[..], &[0]].concat()), None);
-            for place in 0..bytes.len() {
-                assert_eq!(read(&bytes[..place]), None);
+            for index in 0..bytes.len() {
+                assert_eq!(read(&bytes[..index]), None);
                 let mut changed = bytes.clone();
                 for byte in 0..=u8::MAX {
-                    changed[place] = byte;
+                    changed[index] = byte;
                     if let Some(read) = read(&changed) {
                         assert_eq!(
                             unpack(Kind::AttackObserved, &changed),
                             Ok(read),
-                            "{byte} at {place}"
+                            "{byte} at {index}"
                         );
                     }
                 }

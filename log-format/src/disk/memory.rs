@@ -218,7 +218,7 @@ impl MemoryDisk {
         let start = usize::try_from(offset).unwrap_or(usize::MAX);
         let end = start.saturating_add(bytes.len());
         self.state()
-            .damage(path, |all| match all.get_mut(start..end) {
+            .damage(path, |contents| match contents.get_mut(start..end) {
                 Some(found) => {
                     found.copy_from_slice(bytes);
                     true
@@ -234,10 +234,10 @@ impl MemoryDisk {
         state.inodes.get(inode).map(|inode| inode.seen.clone())
     }
 
-    /// Passes every byte on the disk to `look`: each file under each of its names, as readers see
+    /// Passes every byte on the disk to `visit`: each file under each of its names, as readers see
     /// it, and as a power cut would leave it where that differs. Names that are only visible or
     /// only durable count too.
-    pub fn for_each_image(&self, mut look: impl FnMut(&Path, &[u8])) {
+    pub fn for_each_image(&self, mut visit: impl FnMut(&Path, &[u8])) {
         let state = self.state();
         let names: BTreeSet<(&PathBuf, &u64)> =
             state.names.iter().chain(&state.durable_names).collect();
@@ -245,9 +245,9 @@ impl MemoryDisk {
             let Some(inode) = state.inodes.get(inode) else {
                 continue;
             };
-            look(path, &inode.seen);
+            visit(path, &inode.seen);
             if inode.seen != inode.durable {
-                look(path, &inode.durable);
+                visit(path, &inode.durable);
             }
         }
     }
@@ -285,16 +285,16 @@ impl State {
             Some(_) | None => {}
         }
         let mut due = None;
-        for (at, fault) in self.faults.iter_mut().enumerate() {
+        for (index, fault) in self.faults.iter_mut().enumerate() {
             if fault.operation != operation {
                 continue;
             }
             match fault.after.checked_sub(1) {
                 Some(left) => fault.after = left,
-                None => due = Some(at),
+                None => due = Some(index),
             }
         }
-        due.map(|at| self.faults.remove(at).kind)
+        due.map(|index| self.faults.remove(index).kind)
     }
 
     fn end_life(&mut self) {
@@ -318,8 +318,8 @@ impl State {
         let Some(inode) = self.inodes.get_mut(inode) else {
             return false;
         };
-        let seen = change(&mut inode.seen);
-        change(&mut inode.durable) || seen
+        let is_changed = change(&mut inode.seen);
+        change(&mut inode.durable) || is_changed
     }
 
     fn change_name(&mut self, change: NameChange) {
@@ -333,12 +333,12 @@ impl State {
 
     fn crash_names(&mut self, random: &mut SplitMix64) {
         let waiting = u64::try_from(self.unsynced_names.len()).unwrap_or(u64::MAX);
-        let kept = if random.coin() {
+        let kept_count = if random.coin() {
             0
         } else {
             random.below(waiting + 1)
         };
-        for _ in 0..kept {
+        for _ in 0..kept_count {
             if let Some(change) = self.unsynced_names.pop_front() {
                 apply(&mut self.durable_names, &change);
             }
@@ -427,8 +427,8 @@ impl Inode {
         if self.seen.len() < end {
             self.seen.resize(end, 0);
         }
-        if let Some(place) = self.seen.get_mut(offset..end) {
-            place.copy_from_slice(bytes);
+        if let Some(target) = self.seen.get_mut(offset..end) {
+            target.copy_from_slice(bytes);
         }
         self.pending.extend(offset / SECTOR..end.div_ceil(SECTOR));
     }
@@ -688,10 +688,10 @@ impl DiskFile for MemoryFile {
                 .inodes
                 .get_mut(&self.inode)
                 .ok_or(io::ErrorKind::NotFound)?;
-            let grows = start
+            let growth = start
                 .saturating_add(bytes.len())
                 .saturating_sub(inode.seen.len());
-            if free < u64::try_from(grows).unwrap_or(u64::MAX) {
+            if free < u64::try_from(growth).unwrap_or(u64::MAX) {
                 return Err(io::ErrorKind::StorageFull);
             }
             inode.write(start, bytes);

@@ -54,15 +54,15 @@ pub const NO_LINK: i32 = OFlags::NOFOLLOW.bits().cast_signed();
 
 /// Gives a file that root creates to the owner of its directory, so that a host can continue
 /// without root. The file must have been created by this process, or opened with [`NO_LINK`].
-pub fn leave_to_owner(made: &File, path: &Path) -> io::Result<()> {
+pub fn leave_to_owner(file: &File, path: &Path) -> io::Result<()> {
     let parent = path
         .parent()
         .filter(|parent| !parent.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
-    let made_by = made.metadata()?;
+    let file_metadata = file.metadata()?;
     let owner = fs::metadata(parent)?;
-    if made_by.uid() == 0 && owner.uid() != 0 {
-        fchown(made, Some(owner.uid()), Some(owner.gid()))?;
+    if file_metadata.uid() == 0 && owner.uid() != 0 {
+        fchown(file, Some(owner.uid()), Some(owner.gid()))?;
     }
     Ok(())
 }
@@ -80,8 +80,8 @@ fn create_dirs(path: &Path) -> io::Result<()> {
     }
     match DirBuilder::new().mode(DIRECTORY_MODE).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
-        made => {
-            made?;
+        created => {
+            created?;
             leave_to_owner(
                 &OpenOptions::new()
                     .read(true)
@@ -102,14 +102,14 @@ impl Disk for StdDisk {
     }
 
     fn create(&self, path: &Path) -> Result<StdFile, DiskError> {
-        let made = OpenOptions::new()
+        let created = OpenOptions::new()
             .read(true)
             .write(true)
             .create_new(true)
             .mode(FILE_MODE)
             .open(path);
-        let made = made.and_then(|file| leave_to_owner(&file, path).map(|()| file));
-        let file = named(Operation::Create, path, made)?;
+        let created = created.and_then(|file| leave_to_owner(&file, path).map(|()| file));
+        let file = named(Operation::Create, path, created)?;
         let path = path.to_owned();
         Ok(StdFile { file, path })
     }
@@ -146,12 +146,12 @@ impl Disk for StdDisk {
     }
 
     fn space(&self, path: &Path) -> Result<Space, DiskError> {
-        let asked = rustix::fs::statvfs(path).map_err(io::Error::from);
-        let answer = named(Operation::FreeSpace, path, asked)?;
-        let bytes = |blocks: u64| blocks.saturating_mul(answer.f_frsize);
+        let result = rustix::fs::statvfs(path).map_err(io::Error::from);
+        let stats = named(Operation::FreeSpace, path, result)?;
+        let bytes = |blocks: u64| blocks.saturating_mul(stats.f_frsize);
         Ok(Space {
-            free: bytes(answer.f_bavail),
-            total: bytes(answer.f_blocks),
+            free: bytes(stats.f_bavail),
+            total: bytes(stats.f_blocks),
         })
     }
 
@@ -198,13 +198,13 @@ impl DiskFile for StdFile {
             }
             Ok(())
         };
-        let usual = fcntl_getfl(&self.file).map_err(io::Error::from);
-        let usual = named(Operation::Write, &self.path, usual)?;
-        let is_direct = fcntl_setfl(&self.file, usual | OFlags::DIRECT).is_ok();
+        let original_flags = fcntl_getfl(&self.file).map_err(io::Error::from);
+        let original_flags = named(Operation::Write, &self.path, original_flags)?;
+        let is_direct = fcntl_setfl(&self.file, original_flags | OFlags::DIRECT).is_ok();
         let direct: io::Result<()> = write();
         if is_direct {
-            let back = fcntl_setfl(&self.file, usual).map_err(io::Error::from);
-            named(Operation::Write, &self.path, back)?;
+            let restored = fcntl_setfl(&self.file, original_flags).map_err(io::Error::from);
+            named(Operation::Write, &self.path, restored)?;
         }
         let done = match direct {
             // A file system that accepts `O_DIRECT` may still require another alignment.

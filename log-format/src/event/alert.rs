@@ -81,10 +81,10 @@ impl Alert {
 }
 
 fn list_alerts(alerts: &[Alert], out: &mut Fields) {
-    let each = |part: fn(&Alert) -> &String| Vec::from_iter(alerts.iter().map(part).cloned());
-    out.strings("alerts", &each(|alert| &alert.id));
-    out.strings("kinds", &each(|alert| &alert.kind));
-    out.strings("subjects", &each(|alert| &alert.subject.name));
+    let column = |part: fn(&Alert) -> &String| Vec::from_iter(alerts.iter().map(part).cloned());
+    out.strings("alerts", &column(|alert| &alert.id));
+    out.strings("kinds", &column(|alert| &alert.kind));
+    out.strings("subjects", &column(|alert| &alert.subject.name));
 }
 
 /// Alerts have begun, or are still open when their silence ends.

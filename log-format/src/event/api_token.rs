@@ -159,8 +159,8 @@ impl ApiTokensUsed {
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { uses } = self;
-        for used in uses {
-            used.list_fields(out);
+        for token_use in uses {
+            token_use.list_fields(out);
         }
     }
 }

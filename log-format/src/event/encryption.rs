@@ -114,12 +114,12 @@ pub struct EncryptionObserved {
 impl EncryptionObserved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let peers = |is_encrypted: bool| {
-            let chosen = self
+            let matching_ends = self
                 .seen
                 .tunnels
                 .iter()
                 .filter(move |end| end.key_slot.is_some() == is_encrypted);
-            chosen.map(|end| end.peer)
+            matching_ends.map(|end| end.peer)
         };
         out.word("host", self.host);
         out.word(

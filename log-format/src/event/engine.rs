@@ -244,7 +244,7 @@ impl Problem {
     /// line of limited length.
     pub fn new(code: ProblemCode, detail: impl fmt::Display) -> Self {
         let detail = detail.to_string();
-        let plain = detail.trim().chars().map(|character| {
+        let printable_chars = detail.trim().chars().map(|character| {
             if character.is_control() {
                 ' '
             } else {
@@ -253,7 +253,7 @@ impl Problem {
         });
         Self {
             code,
-            detail: plain.take(Self::MAX_DETAIL).collect(),
+            detail: printable_chars.take(Self::MAX_DETAIL).collect(),
         }
     }
 

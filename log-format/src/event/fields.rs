@@ -94,21 +94,21 @@ impl Fields {
 /// Untrusted text in quotes. Quotes and backslashes inside it become `\u0022` and `\u005c`, so that
 /// it cannot end the quotes and forge another field.
 fn quoted(text: &Text) -> String {
-    let mut shown = String::from("\"");
+    let mut output = String::from("\"");
     for piece in text
         .as_bytes()
         .split_inclusive(|byte| matches!(byte, b'"' | b'\\'))
     {
-        let (before, special) = match piece {
+        let (before, escape) = match piece {
             [before @ .., b'"'] => (before, "\\u0022"),
             [before @ .., b'\\'] => (before, "\\u005c"),
             before => (before, ""),
         };
-        shown.push_str(&Text::new(before).visible());
-        shown.push_str(special);
+        output.push_str(&Text::new(before).visible());
+        output.push_str(escape);
     }
-    shown.push('"');
-    shown
+    output.push('"');
+    output
 }
 
 #[cfg(test)]

@@ -141,15 +141,16 @@ impl InboundPorts {
     pub fn is_narrower_than(&self, former: &Self) -> bool {
         let rules = self.rules.iter().chain(&former.rules);
         // A port's sources change only at the start of a rule and just after its end.
-        let edges = rules.flat_map(|rule| [rule.ports.first, rule.ports.last.saturating_add(1)]);
+        let boundary_ports =
+            rules.flat_map(|rule| [rule.ports.first, rule.ports.last.saturating_add(1)]);
         let loses_source = |protocol: Protocol, port: u16| {
-            let kept = self.open_to(protocol, port);
+            let new_sources = self.open_to(protocol, port);
             former
                 .open_to(protocol, port)
                 .iter()
-                .any(|had| !kept.iter().any(|source| source.covers(*had)))
+                .any(|old_source| !new_sources.iter().any(|source| source.covers(*old_source)))
         };
-        edges
+        boundary_ports
             .chain([1])
             .any(|port| loses_source(Protocol::Tcp, port) || loses_source(Protocol::Udp, port))
     }

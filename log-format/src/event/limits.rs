@@ -131,9 +131,9 @@ impl CapacityMeasured {
         out.word("processors", processors);
         out.strings(
             "pools",
-            &Vec::from_iter(pools.iter().map(|room| room.pool.clone())),
+            &Vec::from_iter(pools.iter().map(|pool| pool.pool.clone())),
         );
-        out.list("free_bytes", pools.iter().map(|room| room.free_bytes));
+        out.list("free_bytes", pools.iter().map(|pool| pool.free_bytes));
         out.list("macs", taken_macs.iter());
     }
 }

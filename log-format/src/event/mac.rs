@@ -35,12 +35,13 @@ impl FromStr for Mac {
     type Err = NoMac;
 
     fn from_str(text: &str) -> Result<Self, NoMac> {
-        let grouped = |separator, length| {
+        let has_groups = |separator, length| {
             text.trim()
                 .split(separator)
                 .all(|group| group.len() == length)
         };
-        let is_grouped = grouped(':', 2) || grouped('-', 2) || grouped('.', 4) || grouped('.', 12);
+        let is_grouped =
+            has_groups(':', 2) || has_groups('-', 2) || has_groups('.', 4) || has_groups('.', 12);
         let digits = text.trim().replace([':', '-', '.'], "");
         let is_hex = digits.len() == 12 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
         match u64::from_str_radix(&digits, 16).map(u64::to_be_bytes) {

@@ -108,16 +108,16 @@ impl MailServerSet {
         // change.
         let needs_schema_2 =
             |server: &MailServer| !server.ehlo_name.is_empty() || server.oauth.is_some();
-        let is_newer = after.iter().chain(before).any(needs_schema_2);
-        let list = |server: &Option<MailServer>, out: &mut Fields| {
+        let has_schema_2_fields = after.iter().chain(before).any(needs_schema_2);
+        let list_server = |server: &Option<MailServer>, out: &mut Fields| {
             MailServer::list_fields(server.as_ref(), out);
-            if is_newer {
+            if has_schema_2_fields {
                 MailServer::list_sign_in(server.as_ref(), out);
             }
         };
-        list(after, out);
+        list_server(after, out);
         out.word("state", "before");
-        list(before, out);
+        list_server(before, out);
     }
 }
 

@@ -227,7 +227,7 @@ impl ServerSpec {
 
     /// The options that the engine service applies. The others are not passed to it.
     pub fn engine_options(&self) -> impl Iterator<Item = &ServerOption> {
-        let is_of_host = |option: &ServerOption| {
+        let is_applied_by_host = |option: &ServerOption| {
             matches!(
                 option,
                 ServerOption::Check(_)
@@ -239,7 +239,7 @@ impl ServerSpec {
         };
         self.options
             .iter()
-            .filter(move |option| !is_of_host(option))
+            .filter(move |option| !is_applied_by_host(option))
     }
 }
 
@@ -309,7 +309,7 @@ impl FromStr for Cpus {
         let is_number = [whole, fraction]
             .concat()
             .bytes()
-            .map(|sign| sign.is_ascii_digit())
+            .map(|byte| byte.is_ascii_digit())
             .min()
             == Some(true);
         let fraction = fraction.trim_end_matches('0');
@@ -326,7 +326,7 @@ mod tests {
 
     #[test]
     fn processors_are_read_to_a_hundredth_and_written_without_noughts() {
-        let right = [
+        let valid_cases = [
             ("1.5", "1.5"),
             (" 2 ", "2"),
             ("2.000", "2"),
@@ -334,10 +334,10 @@ mod tests {
             ("0", "0"),
             ("1024", "1024"),
         ];
-        for (typed, written) in right {
-            assert_eq!(typed.parse::<Cpus>().unwrap().to_string(), written);
+        for (input, expected) in valid_cases {
+            assert_eq!(input.parse::<Cpus>().unwrap().to_string(), expected);
         }
-        for wrong in [
+        for invalid in [
             "",
             ".",
             "-1",
@@ -351,7 +351,7 @@ mod tests {
             "99999999999",
             "٣",
         ] {
-            assert_eq!(wrong.parse::<Cpus>(), Err(ParseCpusError), "{wrong}");
+            assert_eq!(invalid.parse::<Cpus>(), Err(ParseCpusError), "{invalid}");
         }
     }
 }

@@ -188,11 +188,11 @@ impl PacketsFiltered {
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        let word = |packet: &Filtered| match packet.value() {
+        let describe = |packet: &Filtered| match packet.value() {
             Some(value) => format!("{}/{value}", packet.name()),
             None => packet.name().to_owned(),
         };
-        out.list("packets", self.packets.iter().map(word));
+        out.list("packets", self.packets.iter().map(describe));
     }
 }
 

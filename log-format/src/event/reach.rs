@@ -93,15 +93,15 @@ impl Display for ReachRule {
             OpenTarget::Range(range) if self.leads_to_hosts() => range.addr().to_string(),
             OpenTarget::Range(range) => range.to_string(),
         };
-        let before_port = if target.contains(':') {
+        let bracketed_target = if target.contains(':') {
             format!("[{target}]")
         } else {
             target.clone()
         };
         match self.ports {
             OpenPorts::All => out.write_str(&target),
-            OpenPorts::Calls => write!(out, "{before_port}:calls"),
-            OpenPorts::One(port) => write!(out, "{before_port}:{port}"),
+            OpenPorts::Calls => write!(out, "{bracketed_target}:calls"),
+            OpenPorts::One(port) => write!(out, "{bracketed_target}:{port}"),
         }
     }
 }
@@ -125,18 +125,18 @@ impl FromStr for ReachRule {
             }
             Some(_) | None => (text.as_str(), None),
         };
-        let bare = target
+        let unbracketed = target
             .strip_prefix('[')
             .and_then(|rest| rest.strip_suffix(']'))
             .unwrap_or(target);
-        let target = match bare {
+        let target = match unbracketed {
             "hosts" => OpenTarget::Hosts,
             "private" => OpenTarget::Private,
             _ => {
-                let range = bare
+                let range = unbracketed
                     .parse::<IpNet>()
                     .ok()
-                    .or_else(|| bare.parse::<IpAddr>().ok().map(IpNet::from));
+                    .or_else(|| unbracketed.parse::<IpAddr>().ok().map(IpNet::from));
                 // 192.168.1.5/24 could mean the machine or its network.
                 OpenTarget::Range(
                     range
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn an_opening_is_read_as_it_is_written() {
-        let same = [
+        let canonical_texts = [
             "hosts",
             "private:calls",
             "10.0.0.0/8",
@@ -210,17 +210,17 @@ mod tests {
             "fd00::5",
             "[fd00::/64]:calls",
         ];
-        for text in same {
+        for text in canonical_texts {
             assert_eq!(text.parse::<ReachRule>().unwrap().to_string(), text);
         }
-        for (typed, written) in [
+        for (input, expected) in [
             (" Hosts:9100 ", "hosts:9100"),
             ("10.0.0.5/32", "10.0.0.5"),
             ("[::5]", "::5"),
         ] {
-            assert_eq!(typed.parse::<ReachRule>().unwrap().to_string(), written);
+            assert_eq!(input.parse::<ReachRule>().unwrap().to_string(), expected);
         }
-        for wrong in [
+        for invalid in [
             "",
             "host",
             "hosts:",
@@ -231,9 +231,9 @@ mod tests {
             "10.0.0.5:ssh",
         ] {
             assert_eq!(
-                wrong.parse::<ReachRule>(),
+                invalid.parse::<ReachRule>(),
                 Err(ParseReachRuleError),
-                "{wrong}"
+                "{invalid}"
             );
         }
     }

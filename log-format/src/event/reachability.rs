@@ -19,8 +19,8 @@ pub struct OutsideAddress {
 
 impl fmt::Display for OutsideAddress {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let all = Vec::from_iter(self.forwards.iter().map(Forward::to_string));
-        write!(out, "{} at {}", all.join(", "), self.address)
+        let forwards = Vec::from_iter(self.forwards.iter().map(Forward::to_string));
+        write!(out, "{} at {}", forwards.join(", "), self.address)
     }
 }
 

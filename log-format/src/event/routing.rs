@@ -74,10 +74,10 @@ pub struct Forward {
 impl Forward {
     /// The ports at the server.
     pub const fn to_ports(self) -> PortRange {
-        let more = self.ports.last.saturating_sub(self.ports.first);
+        let extra_ports = self.ports.last.saturating_sub(self.ports.first);
         PortRange {
             first: self.to_port,
-            last: self.to_port.saturating_add(more),
+            last: self.to_port.saturating_add(extra_ports),
         }
     }
 }

@@ -24,18 +24,18 @@ pub enum ReplicationInterval {
 impl ReplicationInterval {
     /// Reads `default`, `off`, or a time such as `5m` or `1h`.
     pub fn parse(text: &str) -> Option<Self> {
-        let times = |unit, minutes: u16| {
+        let minutes_in_unit = |unit, minutes_per_unit: u16| {
             text.strip_suffix(unit)?
                 .parse::<u16>()
                 .ok()?
-                .checked_mul(minutes)
+                .checked_mul(minutes_per_unit)
         };
         match text {
             "default" => Some(Self::Default),
             "off" => Some(Self::Off),
-            _ => times('m', 1)
-                .or_else(|| times('h', 60))
-                .or_else(|| times('d', 1_440))
+            _ => minutes_in_unit('m', 1)
+                .or_else(|| minutes_in_unit('h', 60))
+                .or_else(|| minutes_in_unit('d', 1_440))
                 .map(Self::Minutes),
         }
     }

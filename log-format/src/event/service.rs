@@ -166,17 +166,17 @@ impl Display for PhonesBack {
             unheard, offices, ..
         } = self;
         out.write_str(&self.headline())?;
-        let mut others = self.missing();
-        for (place, MissingOffice { address, phones }) in offices.iter().enumerate() {
+        let mut missing_elsewhere = self.missing();
+        for (index, MissingOffice { address, phones }) in offices.iter().enumerate() {
             write!(
                 out,
                 "{} {phones} at {address}",
-                if place == 0 { "; missing:" } else { "," }
+                if index == 0 { "; missing:" } else { "," }
             )?;
-            others = others.saturating_sub(*phones);
+            missing_elsewhere = missing_elsewhere.saturating_sub(*phones);
         }
-        if others > 0 {
-            write!(out, ", {others} elsewhere")?;
+        if missing_elsewhere > 0 {
+            write!(out, ", {missing_elsewhere} elsewhere")?;
         }
         if *unheard > 0 {
             write!(out, "; {unheard} on UDP not heard yet")?;
@@ -242,21 +242,21 @@ mod tests {
 
     #[test]
     fn a_check_is_read_as_people_type_it_and_written_in_one_form() {
-        let right = [
+        let valid_cases = [
             ("sip", "sip:5060"),
             (" SIP: 5080 ", "sip:5080"),
             ("off", "off"),
             ("auto", "auto"),
             ("command: test -e a:b", "command:test -e a:b"),
         ];
-        for (typed, written) in right {
+        for (input, expected) in valid_cases {
             assert_eq!(
-                typed.parse::<HealthCheckSetting>().unwrap().with_line(),
-                written
+                input.parse::<HealthCheckSetting>().unwrap().with_line(),
+                expected
             );
         }
         let long = format!("command:{}", "x".repeat(513));
-        for wrong in [
+        for invalid in [
             "",
             "sip:",
             "sip:0",
@@ -268,9 +268,9 @@ mod tests {
             &long,
         ] {
             assert_eq!(
-                wrong.parse::<HealthCheckSetting>(),
+                invalid.parse::<HealthCheckSetting>(),
                 Err(ParseHealthCheckError),
-                "{wrong}"
+                "{invalid}"
             );
         }
     }

@@ -266,8 +266,8 @@ named! {
 impl GeoProtection {
     /// Whether addresses of this country are blocked.
     pub fn drops(&self, country: Country) -> bool {
-        let is_named = self.countries.contains(&country);
-        self.is_on && (is_named == (self.policy == GeoPolicy::Deny))
+        let is_listed = self.countries.contains(&country);
+        self.is_on && (is_listed == (self.policy == GeoPolicy::Deny))
     }
 }
 

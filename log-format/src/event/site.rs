@@ -91,7 +91,7 @@ impl SiteDefined {
                 let networks = policy
                     .networks
                     .iter()
-                    .map(|(theirs, network)| format!("{theirs}/{network}"));
+                    .map(|(source_network, network)| format!("{source_network}/{network}"));
                 out.strings("networks", &Vec::from_iter(networks));
             }
         }

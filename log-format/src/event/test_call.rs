@@ -46,8 +46,8 @@ impl TestAccount {
     }
 }
 
-fn is_word(text: &str, signs: &[u8]) -> bool {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || signs.contains(&byte);
+fn is_word(text: &str, extra_characters: &[u8]) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || extra_characters.contains(&byte);
     (1..=MAX_WORD).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 

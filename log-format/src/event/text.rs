@@ -25,25 +25,25 @@ impl Text {
 
     /// A user's note as one line of at most [`Text::MAX_NOTE`] characters; an ellipsis shows that
     /// it was cut. Invisible characters are dropped, except those that scripts and emoji need.
-    pub fn note(written: &str) -> Self {
+    pub fn note(input: &str) -> Self {
         let is_plain = |byte: u8| byte.is_ascii() && !byte.is_ascii_control();
-        if written.len() <= Self::MAX_NOTE && written.bytes().all(is_plain) {
-            return Self(written.trim().as_bytes().into());
+        if input.len() <= Self::MAX_NOTE && input.bytes().all(is_plain) {
+            return Self(input.trim().as_bytes().into());
         }
-        let spaced = |character: char| {
+        let to_plain_space = |character: char| {
             if character.is_whitespace() && is_deceptive(character) {
                 ' '
             } else {
                 character
             }
         };
-        let mut kept = written
+        let mut allowed = input
             .trim()
             .chars()
-            .map(spaced)
-            .filter(|kept| is_joiner(*kept) || !is_deceptive(*kept));
-        let mut note: String = kept.by_ref().take(Self::MAX_NOTE).collect();
-        if kept.next().is_some() {
+            .map(to_plain_space)
+            .filter(|allowed| is_joiner(*allowed) || !is_deceptive(*allowed));
+        let mut note: String = allowed.by_ref().take(Self::MAX_NOTE).collect();
+        if allowed.next().is_some() {
             note.pop();
             note.push('…');
         }
@@ -72,28 +72,28 @@ impl Text {
     }
 
     fn escaped(&self, is_escaped: impl Fn(char) -> bool) -> String {
-        let mut shown = String::with_capacity(self.0.len());
+        let mut output = String::with_capacity(self.0.len());
         for character in String::from_utf8_lossy(&self.0).chars() {
             if is_escaped(character) {
-                push_escaped(&mut shown, character);
+                push_escaped(&mut output, character);
             } else {
-                shown.push(character);
+                output.push(character);
             }
         }
-        shown
+        output
     }
 }
 
 /// Writes `\u` and at least four digits. This is a hot path, since untrusted texts are full of such
 /// characters and are shown often.
-fn push_escaped(shown: &mut String, character: char) {
+fn push_escaped(output: &mut String, character: char) {
     let code = u32::from(character);
     let digits = (u32::BITS - code.leading_zeros()).div_ceil(4).max(4);
-    shown.push_str("\\u");
-    shown.extend(
+    output.push_str("\\u");
+    output.extend(
         (0..digits)
             .rev()
-            .filter_map(|place| char::from_digit(code >> (4 * place) & 15, 16)),
+            .filter_map(|nibble| char::from_digit(code >> (4 * nibble) & 15, 16)),
     );
 }
 

@@ -79,10 +79,11 @@ impl TrunkPrefixes {
 
     /// Whether each prefix can be dialled, and there are not too many.
     pub fn are_sound(prefixes: &[String]) -> bool {
-        let is_dialled = |sign: u8| sign.is_ascii_digit() || b"*#+".contains(&sign);
-        let is_sound =
-            |prefix: &String| prefix.len() <= Self::MAX_LENGTH && prefix.bytes().all(is_dialled);
-        prefixes.len() <= Self::MAX && prefixes.iter().all(is_sound)
+        let can_be_dialled = |byte: u8| byte.is_ascii_digit() || b"*#+".contains(&byte);
+        let is_valid = |prefix: &String| {
+            prefix.len() <= Self::MAX_LENGTH && prefix.bytes().all(can_be_dialled)
+        };
+        prefixes.len() <= Self::MAX && prefixes.iter().all(is_valid)
     }
 }
 

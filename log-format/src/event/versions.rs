@@ -95,7 +95,7 @@ pub enum Feature {
 impl Feature {
     /// Whether a log of this level has the feature.
     pub fn is_in(self, level: Level) -> bool {
-        let first = match self {
+        let first_level = match self {
             Self::LiveMemory | Self::LiveNat => 9,
             Self::PointAfterMove
             | Self::RepositoryOutlivesHost
@@ -126,7 +126,7 @@ impl Feature {
             | Self::UnchangedUpdates
             | Self::ChosenSettings => 18,
         };
-        Level::new(first) <= level
+        Level::new(first_level) <= level
     }
 }
 
@@ -188,11 +188,11 @@ impl Event {
 impl ServerSpec {
     /// The highest level among the server's options and the modes of its rules.
     fn level(&self) -> Option<Level> {
-        let of_modes = self.rules.modes.iter().filter_map(|(_, mode)| mode.level());
+        let mode_levels = self.rules.modes.iter().filter_map(|(_, mode)| mode.level());
         self.options
             .iter()
             .map(|option| option.level())
-            .chain(of_modes)
+            .chain(mode_levels)
             .max()
     }
 }

@@ -129,15 +129,16 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
     }
 
     fn serialize_str(self, text: &str) -> Result<S::Ok, S::Error> {
-        let new = (self.rewrite)(self.place, text.as_bytes());
-        self.inner.serialize_str(new.as_deref().unwrap_or(text))
+        let replacement = (self.rewrite)(self.place, text.as_bytes());
+        self.inner
+            .serialize_str(replacement.as_deref().unwrap_or(text))
     }
 
     /// Only [`crate::event::Text`] is written in this way.
     fn serialize_bytes(self, text: &[u8]) -> Result<S::Ok, S::Error> {
-        let new = (self.rewrite)(self.place, text);
+        let replacement = (self.rewrite)(self.place, text);
         self.inner
-            .serialize_bytes(new.as_ref().map_or(text, String::as_bytes))
+            .serialize_bytes(replacement.as_ref().map_or(text, String::as_bytes))
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {

@@ -108,13 +108,13 @@ impl Lost {
         let end = used_until(file, from)?;
         self.bytes = self.bytes.saturating_add(end.saturating_sub(from));
         let mut sector = vec![0; SECTOR];
-        let mut at = from;
-        while at < end {
-            file.read_at(at, &mut sector)?;
+        let mut offset = from;
+        while offset < end {
+            file.read_at(offset, &mut sector)?;
             if let Some(header) = BatchHeader::read(&sector).filter(|header| header.entries() > 0) {
                 self.upto = self.upto.max(header.last);
             }
-            at = at.saturating_add(wal::BLOCK_BYTES);
+            offset = offset.saturating_add(wal::BLOCK_BYTES);
         }
         Ok(())
     }
@@ -154,13 +154,13 @@ fn cut_tail<D: Disk>(
     }
     let copy = free_name(disk, directory, tail.header.sequence)?;
     let file = disk.create(&copy)?;
-    let mut at = tail.offset;
-    while at < end {
-        let mut piece =
-            vec![0; usize::try_from(end.saturating_sub(at).min(PIECE)).unwrap_or(wal::BLOCK)];
-        tail.file.read_at(at, &mut piece)?;
-        file.write_at(at.saturating_sub(tail.offset), &piece)?;
-        at = at.saturating_add(piece.len() as u64);
+    let mut offset = tail.offset;
+    while offset < end {
+        let mut chunk =
+            vec![0; usize::try_from(end.saturating_sub(offset).min(PIECE)).unwrap_or(wal::BLOCK)];
+        tail.file.read_at(offset, &mut chunk)?;
+        file.write_at(offset.saturating_sub(tail.offset), &chunk)?;
+        offset = offset.saturating_add(chunk.len() as u64);
     }
     file.sync_data()?;
     disk.sync_dir(directory)?;
@@ -172,14 +172,14 @@ fn cut_tail<D: Disk>(
 /// The end of the last nonzero block.
 fn used_until<F: DiskFile>(file: &F, from: u64) -> Result<u64, DiskError> {
     let length = file.length()?;
-    let mut at = from;
+    let mut offset = from;
     let mut end = from;
     let mut block = vec![0; wal::BLOCK];
-    while at < length {
-        file.read_at(at, &mut block)?;
-        at = at.saturating_add(wal::BLOCK_BYTES);
+    while offset < length {
+        file.read_at(offset, &mut block)?;
+        offset = offset.saturating_add(wal::BLOCK_BYTES);
         if !bytes::all_zero(&block) {
-            end = at;
+            end = offset;
         }
     }
     Ok(end)
@@ -191,16 +191,16 @@ fn free_name<D: Disk>(
     directory: &Path,
     sequence: WalSequence,
 ) -> Result<PathBuf, RepairError> {
-    let taken = disk.list(directory)?;
+    let existing_names = disk.list(directory)?;
     let names = (1..=MAX_COPIES).map(|copy| names::cut_file(sequence, copy));
-    let mut last = String::new();
+    let mut last_name = String::new();
     for name in names {
-        if !taken.contains(&name) {
+        if !existing_names.contains(&name) {
             return Ok(directory.join(name));
         }
-        last = name;
+        last_name = name;
     }
     Err(RepairError::TooManyCopies {
-        path: directory.join(last),
+        path: directory.join(last_name),
     })
 }

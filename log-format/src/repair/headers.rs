@@ -16,15 +16,15 @@ pub(super) fn batch_header<F: DiskFile>(
     let Some(bytes) = sector.get(..BATCH_HEADER) else {
         return Ok(None);
     };
-    let room = tail.header.file_bytes.saturating_sub(tail.offset);
+    let bytes_left = tail.header.file_bytes.saturating_sub(tail.offset);
     let fits = |header: &BatchHeader| {
         header.nonce == tail.header.nonce
             && header.number == tail.next
-            && header.padded_bytes() <= room
+            && header.padded_bytes() <= bytes_left
             && header.flags == 0
     };
-    let changed = one_byte_changed(bytes, bytes.len());
-    let candidates: Vec<(Vec<u8>, BatchHeader)> = changed
+    let variants = one_byte_changed(bytes, bytes.len());
+    let candidates: Vec<(Vec<u8>, BatchHeader)> = variants
         .filter_map(|bytes| Some((BatchHeader::read(&bytes).filter(fits)?, bytes)))
         .map(|(header, bytes)| (bytes, header))
         .collect();
@@ -57,9 +57,9 @@ pub(super) fn file_header<D: Disk>(
     }
     let mut blocks = vec![0; 2 * BLOCK];
     file.read_at(0, &mut blocks)?;
-    let (block, next) = blocks.split_at(BLOCK);
-    let first = BatchHeader::read(next);
-    let is_right = |header: &FileHeader| {
+    let (block, second_block) = blocks.split_at(BLOCK);
+    let first_batch = BatchHeader::read(second_block);
+    let is_valid = |header: &FileHeader| {
         let is_own = header.identity == *identity
             && header.file_bytes == file_bytes
             && names::log_file(
@@ -67,19 +67,22 @@ pub(super) fn file_header<D: Disk>(
                 header.sequence,
             ) == damage.file;
         // The place of the first batch may hold stray data, but not with the right number.
-        let has_nonce = first
-            .as_ref()
-            .is_none_or(|first| first.number != header.first_batch || first.nonce == header.nonce);
+        let has_nonce = first_batch.as_ref().is_none_or(|first_batch| {
+            first_batch.number != header.first_batch || first_batch.nonce == header.nonce
+        });
         is_own && has_nonce && walk.is_none_or(|walk| follows(walk, header))
     };
     let front = block.get(..longest()).unwrap_or(block);
-    let claimed = FileHeader::claimed_length(front);
-    let known = walk.and_then(|walk| derived(walk, block, first, file_bytes));
+    let claimed_length = FileHeader::claimed_length(front);
+    let derived_header = walk.and_then(|walk| derived(walk, block, first_batch, file_bytes));
     let unchanged = FileHeader::read_front(front).ok();
-    let changed = one_byte_changed(front, claimed.max(12))
+    let one_byte_variants = one_byte_changed(front, claimed_length.max(12))
         .filter_map(|bytes| FileHeader::read_front(&bytes).ok());
-    let mut candidates = unchanged.into_iter().chain(known).chain(changed);
-    Ok(candidates.find(is_right).map(|header| header.encode()))
+    let mut candidates = unchanged
+        .into_iter()
+        .chain(derived_header)
+        .chain(one_byte_variants);
+    Ok(candidates.find(is_valid).map(|header| header.encode()))
 }
 
 /// Whether a file with this header can follow the files before it, as they were without the damage.
@@ -96,15 +99,15 @@ fn follows<F>(walk: &Walk<F>, header: &FileHeader) -> bool {
 fn derived<F>(
     walk: &Walk<F>,
     block: &[u8],
-    first: Option<BatchHeader>,
+    first_batch: Option<BatchHeader>,
     file_bytes: u64,
 ) -> Option<FileHeader> {
     let (nonce, created_at) = FileHeader::unproven(block, &walk.conf_state)?;
-    let first = first.filter(|first| first.number == walk.tail.next);
+    let first_batch = first_batch.filter(|first_batch| first_batch.number == walk.tail.next);
     let header = FileHeader {
         identity: walk.identity,
         sequence: crate::ids::WalSequence::new(walk.tail.header.sequence.get().saturating_add(1)),
-        nonce: first.map_or(nonce, |first| first.nonce),
+        nonce: first_batch.map_or(nonce, |first_batch| first_batch.nonce),
         first_batch: walk.tail.next,
         base: walk.index.last(),
         conf_state: walk.conf_state.clone(),
@@ -124,12 +127,12 @@ fn longest() -> usize {
 }
 
 /// All variants with one of the first bytes changed.
-fn one_byte_changed(bytes: &[u8], first: usize) -> impl Iterator<Item = Vec<u8>> + '_ {
-    let places = 0..first.min(bytes.len());
-    places.flat_map(move |place| {
-        (1..=u8::MAX).filter_map(move |change| {
+fn one_byte_changed(bytes: &[u8], prefix_length: usize) -> impl Iterator<Item = Vec<u8>> + '_ {
+    let positions = 0..prefix_length.min(bytes.len());
+    positions.flat_map(move |position| {
+        (1..=u8::MAX).filter_map(move |xor_mask| {
             let mut changed = bytes.to_vec();
-            *changed.get_mut(place)? ^= change;
+            *changed.get_mut(position)? ^= xor_mask;
             Some(changed)
         })
     })

@@ -112,12 +112,12 @@ impl<D: Disk> Spool<D> {
         let mut scan =
             SegmentScan::new(Arc::clone(&segment.file), &segment.header).map_err(disk_error)?;
         self.tail = TailKnowledge::Known;
-        let mut last = scan.offset();
+        let mut last_batch_offset = scan.offset();
         let end = loop {
-            let due = scan.offset();
+            let batch_offset = scan.offset();
             match scan.step().map_err(disk_error)? {
                 Step::Records(records) => {
-                    last = due;
+                    last_batch_offset = batch_offset;
                     found.records += records.len() as u64;
                     for numbered in records.iter() {
                         segment.count(numbered);
@@ -161,7 +161,7 @@ impl<D: Disk> Spool<D> {
         }
         // The data just read may be only in memory: written by a process that was killed before its
         // sync, or whose sync failed.
-        match wal::write_again(&*segment.file, last, offset) {
+        match wal::write_again(&*segment.file, last_batch_offset, offset) {
             Err(error) if error.operation == Operation::Read => {} // The damage shows at the next start.
             written => written.map_err(disk_error)?,
         }

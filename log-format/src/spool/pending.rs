@@ -116,11 +116,11 @@ impl<F: DiskFile> Pending<F> {
         let to = OriginSequence::new(next.sequence.get().saturating_sub(1));
         // Some of the missing records may be acknowledged, and some unreadable ones may be readable
         // again, so their number is not certain.
-        let is_known = self.from <= seen.sequence.next() && count < UNKNOWN_LOSS / 2;
+        let is_count_known = self.from <= seen.sequence.next() && count < UNKNOWN_LOSS / 2;
         let dropped = SpoolDropped {
             from,
             to,
-            count: is_known.then_some(count),
+            count: is_count_known.then_some(count),
         };
         self.items.push_back(SpoolItem::Dropped(dropped));
     }

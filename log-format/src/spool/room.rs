@@ -21,7 +21,7 @@ impl<D: Disk> Spool<D> {
         } = self.setup.options;
         let mut dropped = Vec::new();
         while limit < self.bytes().saturating_add(file_bytes) {
-            let Some(victim) = self
+            let Some(segment_index) = self
                 .segments
                 .iter()
                 .position(|segment| segment.observations > 0)
@@ -31,10 +31,10 @@ impl<D: Disk> Spool<D> {
                     limit,
                 });
             };
-            if victim + 1 == self.segments.len() {
+            if segment_index + 1 == self.segments.len() {
                 self.mark_end().map_err(|source| self.not_written(source))?;
             }
-            dropped.extend(self.drop_observations(victim)?);
+            dropped.extend(self.drop_observations(segment_index)?);
         }
         Ok(dropped)
     }
@@ -53,8 +53,8 @@ impl<D: Disk> Spool<D> {
     }
 
     /// Deletes a file that holds only observations; otherwise replaces it by one with its actions.
-    fn drop_observations(&mut self, victim: usize) -> Result<Vec<SpoolDropped>, SpoolError> {
-        let Some(segment) = self.segments.get(victim) else {
+    fn drop_observations(&mut self, segment_index: usize) -> Result<Vec<SpoolDropped>, SpoolError> {
+        let Some(segment) = self.segments.get(segment_index) else {
             return Ok(Vec::new());
         };
         let (actions, observations) = part(segment).map_err(|source| self.poison(source))?;
@@ -64,21 +64,21 @@ impl<D: Disk> Spool<D> {
         } else {
             actions
         };
-        let rewritten = match self.segments.get(victim) {
+        let rewritten = match self.segments.get(segment_index) {
             Some(segment) if !actions.is_empty() => Some(self.rewrite(segment, &actions)),
             Some(_) | None => None,
         };
         let rewritten = rewritten
             .transpose()
             .map_err(|source| self.not_written(source))?;
-        let old = self.segments.remove(victim);
+        let old = self.segments.remove(segment_index);
         match (rewritten, old) {
-            (Some(rewritten), _) => self.segments.insert(victim, rewritten),
+            (Some(rewritten), _) => self.segments.insert(segment_index, rewritten),
             (None, Some(old)) => {
-                let given_up = self
+                let recycle_result = self
                     .give_up(old)
                     .and_then(|()| self.disk.sync_dir(&self.directory));
-                given_up.map_err(|source| self.poison(source))?;
+                recycle_result.map_err(|source| self.poison(source))?;
             }
             (None, None) => {}
         }
@@ -107,8 +107,8 @@ impl<D: Disk> Spool<D> {
         let mut rest = records;
         while !rest.is_empty() {
             let bytes_of = |numbered: &Numbered| record::record_bytes(&numbered.record);
-            let (batch, left) = split(rest, self.batch_limit(), bytes_of);
-            rest = left;
+            let (batch, remaining) = split(rest, self.batch_limit(), bytes_of);
+            rest = remaining;
             let mut header = record::encode(&mut bytes, batch);
             batch::seal(&mut bytes, &mut header, old.header.nonce, number);
             contents.append(&mut bytes);
@@ -130,10 +130,10 @@ impl<D: Disk> Spool<D> {
     /// Writes a file under a temporary name, durably, and then renames it; removes it on an error.
     fn write_whole(&self, header: &FileHeader, contents: &[u8]) -> Result<D::File, DiskError> {
         let path = names::log_file(&self.directory, header.sequence);
-        let new = self
+        let temporary_path = self
             .directory
             .join(format!("{:016x}{REWRITTEN_SUFFIX}", header.sequence.get()));
-        let file = self.disk.create(&new)?;
+        let file = self.disk.create(&temporary_path)?;
         let written = file
             .write_at(0, &header.encode_as(SPOOL_MAGIC))
             .and_then(|()| {
@@ -144,9 +144,9 @@ impl<D: Disk> Spool<D> {
                 }
             })
             .and_then(|()| file.sync_data())
-            .and_then(|()| self.disk.rename(&new, &path));
+            .and_then(|()| self.disk.rename(&temporary_path, &path));
         if let Err(error) = written {
-            let _ = self.disk.remove(&new); // Else the next start does.
+            let _ = self.disk.remove(&temporary_path); // Else the next start does.
             return Err(error);
         }
         self.disk.sync_dir(&self.directory)?;

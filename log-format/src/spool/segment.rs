@@ -179,12 +179,12 @@ impl<F: DiskFile> SegmentScan<F> {
                 }
             }
             Scanned::End(FileEnd::Corrupt(Evidence::LaterBatch { batch, offset }, _)) => {
-                let damaged = self.scan.offset;
+                let damaged_offset = self.scan.offset;
                 self.scan.offset = offset;
                 self.scan.due = batch;
                 let detail = Evidence::LaterBatch { batch, offset }.to_string();
                 Step::Damage {
-                    offset: damaged,
+                    offset: damaged_offset,
                     detail,
                 }
             }
@@ -207,21 +207,21 @@ impl<F: DiskFile> SegmentScan<F> {
 /// Runs of records that are dropped together.
 pub(super) fn runs(records: &[Numbered]) -> Vec<SpoolDropped> {
     let mut runs: Vec<SpoolDropped> = Vec::new();
-    let mut next = None;
+    let mut next_ordinal = None;
     for Numbered { record, ordinal } in records {
         let dropped = SpoolDropped {
             from: record.sequence,
             to: record.sequence,
             count: Some(1),
         };
-        let continues_run = next == Some(*ordinal);
+        let continues_run = next_ordinal == Some(*ordinal);
         if continues_run && let Some(run) = runs.last_mut() {
             run.to = record.sequence;
             run.count = run.count.map(|count| count + 1);
         } else {
             runs.push(dropped);
         }
-        next = Some(ordinal + 1);
+        next_ordinal = Some(ordinal + 1);
     }
     runs
 }

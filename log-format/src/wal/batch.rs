@@ -80,12 +80,12 @@ impl BatchHeader {
         else {
             return false;
         };
-        let due = BATCH_MAGIC.into_iter().chain(nonce.to_le_bytes());
+        let expected = BATCH_MAGIC.into_iter().chain(nonce.to_le_bytes());
         magic
             .iter()
             .chain(found)
-            .zip(due)
-            .filter(|(found, due)| *found != due)
+            .zip(expected)
+            .filter(|(found, expected)| *found != expected)
             .count()
             <= 1
     }
@@ -158,11 +158,11 @@ pub(crate) fn batch_bytes(batch: &Batch<'_>) -> usize {
 
 /// The number of zero sectors.
 pub(crate) fn zero_sectors(bytes: &[u8]) -> u64 {
-    let zero = bytes
+    let count = bytes
         .chunks(SECTOR)
         .filter(|sector| all_zero(sector))
         .count();
-    u64::try_from(zero).unwrap_or(u64::MAX)
+    u64::try_from(count).unwrap_or(u64::MAX)
 }
 
 /// Encodes a batch, padding included, into the cleared buffer, which still needs its [`seal`]. The
@@ -193,16 +193,21 @@ pub(crate) fn finish(bytes: &mut Vec<u8>, header: &mut BatchHeader) {
     header.body_crc = crc32c::crc32c(body);
     bytes.resize(bytes.len().next_multiple_of(BLOCK), 0);
     // The header's own sector is never zero.
-    let zero = zero_sectors(bytes.get(SECTOR..).unwrap_or_default());
-    header.zero_sectors = u16::try_from(zero).unwrap_or(u16::MAX);
+    let zero_count = zero_sectors(bytes.get(SECTOR..).unwrap_or_default());
+    header.zero_sectors = u16::try_from(zero_count).unwrap_or(u16::MAX);
 }
 
 /// Whether the last sector has only one set bit. If that bit flipped, the sector would look
 /// unwritten, and an acknowledged batch would look torn.
 pub(crate) fn needs_filler(bytes: &[u8]) -> bool {
     let start = bytes.len().saturating_sub(1) / SECTOR * SECTOR;
-    let last = bytes.get(start..).unwrap_or_default();
-    start > 0 && last.iter().map(|byte| byte.count_ones()).sum::<u32>() == 1
+    let last_sector = bytes.get(start..).unwrap_or_default();
+    start > 0
+        && last_sector
+            .iter()
+            .map(|byte| byte.count_ones())
+            .sum::<u32>()
+            == 1
 }
 
 /// Writes the header of an encoded batch, once its file and number are known.
@@ -214,8 +219,8 @@ pub(crate) fn seal(bytes: &mut [u8], header: &mut BatchHeader, nonce: u64, numbe
     header.header_crc = crc32c::crc32c(sealed.get(..HEADER_CRC_AT).unwrap_or_default());
     sealed.clear();
     header.push(&mut sealed);
-    if let Some(place) = bytes.get_mut(..BATCH_HEADER) {
-        place.copy_from_slice(&sealed);
+    if let Some(header_bytes) = bytes.get_mut(..BATCH_HEADER) {
+        header_bytes.copy_from_slice(&sealed);
     }
 }
 

@@ -13,7 +13,7 @@ pub(super) fn forget<D: Disk>(
     directory: &Path,
     upto: LogIndex,
 ) -> Result<u64, DiskError> {
-    let mut forgotten = 0;
+    let mut deleted = 0;
     for name in disk
         .list(directory)?
         .iter()
@@ -22,23 +22,23 @@ pub(super) fn forget<D: Disk>(
         let path = directory.join(name);
         if last_named(&disk.open(&path, Access::Read)?)? <= upto {
             disk.remove(&path)?;
-            forgotten += 1;
+            deleted += 1;
         }
     }
-    if forgotten > 0 {
+    if deleted > 0 {
         disk.sync_dir(directory)?;
     }
-    Ok(forgotten)
+    Ok(deleted)
 }
 
 /// The last entry named by an intact header. Unreadable ones are ignored.
 fn last_named<F: DiskFile>(file: &F) -> Result<LogIndex, DiskError> {
     let length = file.length()?;
-    let mut at = 0_u64;
+    let mut offset = 0_u64;
     let mut last = LogIndex::default();
     let mut sector = [0; SECTOR];
-    while at.saturating_add(BLOCK_BYTES) <= length {
-        match file.read_at(at, &mut sector) {
+    while offset.saturating_add(BLOCK_BYTES) <= length {
+        match file.read_at(offset, &mut sector) {
             Err(error) if error.operation == Operation::Read => {}
             read => {
                 read?;
@@ -46,7 +46,7 @@ fn last_named<F: DiskFile>(file: &F) -> Result<LogIndex, DiskError> {
                 last = last.max(header.map_or(LogIndex::default(), |header| header.last));
             }
         }
-        at = at.saturating_add(BLOCK_BYTES);
+        offset = offset.saturating_add(BLOCK_BYTES);
     }
     Ok(last)
 }

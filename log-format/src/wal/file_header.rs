@@ -66,11 +66,11 @@ impl FileHeader {
             created_at,
             file_bytes,
         } = self;
-        let members = record::conf_state_bytes(conf_state);
+        let members_bytes = record::conf_state_bytes(conf_state);
         let mut bytes = Vec::with_capacity(BLOCK);
         bytes.extend(magic);
         bytes.extend(FORMAT.to_le_bytes());
-        bytes.extend(short(FIXED + members));
+        bytes.extend(short(FIXED + members_bytes));
         bytes.extend(identity.cluster.get());
         bytes.extend(identity.host.get().to_le_bytes());
         bytes.extend(u64::from(identity.incarnation.get()).to_le_bytes());
@@ -79,7 +79,7 @@ impl FileHeader {
         bytes.extend(first_batch.get().to_le_bytes());
         bytes.extend(base.index.get().to_le_bytes());
         bytes.extend(base.term.get().to_le_bytes());
-        bytes.extend(short(members));
+        bytes.extend(short(members_bytes));
         conf_state.append_to(&mut bytes);
         bytes.extend(previous_crc.to_le_bytes());
         bytes.extend(created_at.nanos().to_le_bytes());
@@ -139,11 +139,11 @@ impl FileHeader {
         let first_batch = BatchNumber::new(fields.u64()?);
         let index = LogIndex::new(fields.u64()?);
         let term = Term::new(fields.u64()?);
-        let members = usize::from(fields.u16()?);
-        if length != FIXED + members {
+        let members_bytes = usize::from(fields.u16()?);
+        if length != FIXED + members_bytes {
             return None;
         }
-        let conf_state = ConfState::read(fields.slice(members)?)?;
+        let conf_state = ConfState::read(fields.slice(members_bytes)?)?;
         Some(Self {
             identity,
             sequence,
@@ -184,8 +184,8 @@ impl FileHeader {
 
 /// Splits a block into the part that the checksum covers, and the checksum.
 fn checked(block: &[u8], header_length: usize) -> Option<(&[u8], u32)> {
-    let (checked, behind) = block.split_at_checked(header_length.checked_sub(4)?)?;
-    Some((checked, Fields::new(behind).u32()?))
+    let (checked, rest) = block.split_at_checked(header_length.checked_sub(4)?)?;
+    Some((checked, Fields::new(rest).u32()?))
 }
 
 fn short(length: usize) -> [u8; 2] {

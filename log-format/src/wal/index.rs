@@ -67,12 +67,12 @@ impl<F> Index<F> {
     }
 
     pub(crate) fn add_file(&mut self, header: &FileHeader, file: Arc<F>) {
-        let held = IndexedFile {
+        let indexed_file = IndexedFile {
             file,
             base: header.base,
             first_batch: header.first_batch,
         };
-        self.files.insert(header.sequence, held);
+        self.files.insert(header.sequence, indexed_file);
     }
 
     /// Forgets all entries; the log continues after this position, in this file.
@@ -90,10 +90,11 @@ impl<F> Index<F> {
     pub(crate) fn retirable(&self, limits: &RetireLimits) -> Option<WalSequence> {
         let mut files = self.files.iter();
         let (oldest, _) = files.next()?;
-        let (second, held) = files.next()?;
-        let is_below = held.base.index < limits.below && held.base.index <= limits.commit;
-        let is_replaced = *second <= self.start;
-        ((is_below || is_replaced) && held.first_batch < limits.next).then_some(*oldest)
+        let (second_sequence, second_file) = files.next()?;
+        let is_below =
+            second_file.base.index < limits.below && second_file.base.index <= limits.commit;
+        let is_replaced = *second_sequence <= self.start;
+        ((is_below || is_replaced) && second_file.first_batch < limits.next).then_some(*oldest)
     }
 
     /// The oldest file's handle.
@@ -101,7 +102,7 @@ impl<F> Index<F> {
         self.files
             .values()
             .next()
-            .map(|held| Arc::clone(&held.file))
+            .map(|indexed_file| Arc::clone(&indexed_file.file))
     }
 
     /// Forgets the oldest file; the log then begins after the base of the next one.
@@ -113,12 +114,12 @@ impl<F> Index<F> {
             .files
             .iter()
             .next()
-            .map(|(next, held)| (*next, held.base))
+            .map(|(next, indexed_file)| (*next, indexed_file.base))
         else {
             return;
         };
-        let kept = self.spans.partition_point(|span| span.file <= oldest);
-        self.spans.drain(..kept);
+        let retired_spans = self.spans.partition_point(|span| span.file <= oldest);
+        self.spans.drain(..retired_spans);
         // Positions in files of a replaced log do not count.
         if next <= self.start || base.index <= self.base.index {
             return;
@@ -215,8 +216,8 @@ impl<F> Index<F> {
     pub(crate) fn locate(&self, index: LogIndex) -> Option<(Span, Arc<F>)> {
         let after = self.spans.partition_point(|span| span.first <= index);
         let span = self.spans.get(after.checked_sub(1)?)?;
-        let held = self.files.get(&span.file)?;
-        (index <= span.last).then(|| (*span, Arc::clone(&held.file)))
+        let indexed_file = self.files.get(&span.file)?;
+        (index <= span.last).then(|| (*span, Arc::clone(&indexed_file.file)))
     }
 }
 

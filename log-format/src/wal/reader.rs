@@ -67,8 +67,9 @@ impl<D: Disk> WalReader<D> {
             let batch = span.header.number;
             let contents = record::read_body(&span.header, &body)
                 .map_err(|source| ReadError::Content { batch, source })?;
-            let counts = |entry: &&EntryView<'_>| next <= entry.index && entry.index <= span.last;
-            for entry in contents.entries.iter().filter(counts) {
+            let is_wanted =
+                |entry: &&EntryView<'_>| next <= entry.index && entry.index <= span.last;
+            for entry in contents.entries.iter().filter(is_wanted) {
                 bytes = bytes.saturating_add(entry.data.len() as u64);
                 let is_full = max_bytes < bytes && !entries.is_empty();
                 if is_full || until <= entry.index {
@@ -101,10 +102,10 @@ impl<D: Disk> WalReader<D> {
             return Ok((span, body));
         }
         // Another process may have retired the file and zeroed its beginning.
-        let mut first = [0; SECTOR];
-        file.read_at(0, &mut first)
+        let mut first_sector = [0; SECTOR];
+        file.read_at(0, &mut first_sector)
             .map_err(|source| ReadError::Disk { source })?;
-        Err(if all_zero(&first) {
+        Err(if all_zero(&first_sector) {
             ReadError::Compacted {
                 index,
                 first: span.last.next(),
@@ -118,10 +119,10 @@ impl<D: Disk> WalReader<D> {
     }
 
     fn locate(&self, index: LogIndex) -> Result<(Span, Arc<D::File>), ReadError> {
-        let held = self.index();
-        held.locate(index).ok_or_else(|| {
-            let first = held.base().index.next();
-            let last = held.last().index;
+        let log_index = self.index();
+        log_index.locate(index).ok_or_else(|| {
+            let first = log_index.base().index.next();
+            let last = log_index.last().index;
             if index < first {
                 ReadError::Compacted { index, first }
             } else {

@@ -169,23 +169,23 @@ pub(crate) fn read_body<'a>(
     header: &BatchHeader,
     body: &'a [u8],
 ) -> Result<Contents<'a>, ContentError> {
-    let possible = u32::try_from(body.len() / RECORD_HEADER).unwrap_or(u32::MAX);
-    if possible < header.count || u64::from(header.count) < header.entries() {
+    let max_records = u32::try_from(body.len() / RECORD_HEADER).unwrap_or(u32::MAX);
+    if max_records < header.count || u64::from(header.count) < header.entries() {
         return Err(ContentError::Count);
     }
     let mut fields = Fields::new(body);
-    let mut due = header.first;
+    let mut next_index = header.first;
     let mut entries = Vec::new();
     let mut conf_state = None;
     for ordinal in 0..header.count {
         match read_record(&mut fields, ordinal)? {
-            Record::Entry(entry) if entry.index == due && conf_state.is_none() => {
+            Record::Entry(entry) if entry.index == next_index && conf_state.is_none() => {
                 entries.push(entry);
-                due = due.next();
+                next_index = next_index.next();
             }
             Record::Entry(entry) => {
                 let found = entry.index;
-                let expected = due;
+                let expected = next_index;
                 return Err(ContentError::Index {
                     ordinal,
                     found,
@@ -196,8 +196,8 @@ pub(crate) fn read_body<'a>(
             Record::Filler => {}
         }
     }
-    let read = u64::try_from(entries.len()).unwrap_or(u64::MAX);
-    if read != header.entries() || fields.left() != 0 {
+    let entries_read = u64::try_from(entries.len()).unwrap_or(u64::MAX);
+    if entries_read != header.entries() || fields.left() != 0 {
         return Err(ContentError::Count);
     }
     Ok(Contents {

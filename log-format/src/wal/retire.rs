@@ -49,8 +49,8 @@ impl<D: Disk> Wal<D> {
     ) -> Result<(), AppendError> {
         self.refuse_poisoned()?;
         self.check_reset(position, conf_state, &hard_state)?;
-        let begun = self.restart_log(position, conf_state, hard_state);
-        self.poison_on_error(begun)
+        let result = self.restart_log(position, conf_state, hard_state);
+        self.poison_on_error(result)
     }
 
     /// Starts a new file if the current one has entries up to an index. Only whole files can be
@@ -60,8 +60,8 @@ impl<D: Disk> Wal<D> {
         self.refuse_poisoned()?;
         if self.left_behind < index {
             self.left_behind = index;
-            let forgotten = cuts::forget(&*self.disk, &self.directory, index);
-            self.poison_on_error(forgotten)?;
+            let deleted = cuts::forget(&*self.disk, &self.directory, index);
+            self.poison_on_error(deleted)?;
         }
         if index <= self.current.base || self.index_mut().last().index <= self.current.base {
             return Ok(());
@@ -70,17 +70,17 @@ impl<D: Disk> Wal<D> {
         if crate::planted::is_on("nothing_left_behind") {
             return Ok(());
         }
-        let begun = self.roll(self.current.file_bytes).and_then(|()| {
+        let result = self.roll(self.current.file_bytes).and_then(|()| {
             let hard_state = self.hard_state;
-            let only = Batch {
+            let hard_state_only = Batch {
                 hard_state,
                 entries: &[],
                 conf_state: None,
                 durability: Durability::Sync,
             };
-            self.write(&only).map(drop)
+            self.write(&hard_state_only).map(drop)
         });
-        self.poison_on_error(begun)
+        self.poison_on_error(result)
     }
 
     /// Retires files of a log that a snapshot replaced before a crash.
@@ -95,8 +95,8 @@ impl<D: Disk> Wal<D> {
         }
     }
 
-    fn poison_on_error<T>(&mut self, done: Result<T, DiskError>) -> Result<T, AppendError> {
-        done.map_err(|source| {
+    fn poison_on_error<T>(&mut self, result: Result<T, DiskError>) -> Result<T, AppendError> {
+        result.map_err(|source| {
             self.health = Health::Poisoned;
             AppendError::Disk { source }
         })
@@ -157,14 +157,14 @@ impl<D: Disk> Wal<D> {
         let blank = spares::lock(&self.spares).take()?;
         let header = self.next_header(position, conf_state.clone(), blank.bytes);
         let number = header.first_batch;
-        let only = Batch {
+        let hard_state_only = Batch {
             hard_state,
             entries: &[],
             conf_state: None,
             durability: Durability::Sync,
         };
-        let mut batch = batch::encode(&mut self.buffer, &only);
-        batch::seal(&mut self.buffer, &mut batch, header.nonce, number);
+        let mut batch_header = batch::encode(&mut self.buffer, &hard_state_only);
+        batch::seal(&mut self.buffer, &mut batch_header, header.nonce, number);
         blank.file.write_at(0, &header.encode())?;
         blank.file.sync_data()?;
         blank.file.write_at(super::BLOCK_BYTES, &self.buffer)?;
@@ -175,9 +175,12 @@ impl<D: Disk> Wal<D> {
         index.add_file(&header, Arc::clone(&file));
         drop(index);
         self.current = Current::at_start(file, &header);
-        self.current.offset = self.current.offset.saturating_add(batch.padded_bytes());
+        self.current.offset = self
+            .current
+            .offset
+            .saturating_add(batch_header.padded_bytes());
         self.current.next = BatchNumber::new(number.get().saturating_add(1));
-        self.current.last_crc = batch.header_crc;
+        self.current.last_crc = batch_header.header_crc;
         self.hard_state = hard_state;
         self.conf_state.clone_from(conf_state);
         self.drop_replaced()

@@ -170,12 +170,12 @@ impl<D: Disk> Spares<D> {
         if self.ready.len() >= POOL {
             return self.drop_retired();
         }
-        let making = match self.making.take() {
-            Some(making) => making,
+        let spare = match self.making.take() {
+            Some(spare) => spare,
             None => self.begin()?,
         };
-        let path = making.path.clone();
-        match self.advance(making) {
+        let path = spare.path.clone();
+        match self.advance(spare) {
             Ok(()) => Ok(SpareProgress::Working),
             Err(error) => {
                 // Frees space on a full disk; a leftover name is removed at the next start.
@@ -188,8 +188,9 @@ impl<D: Disk> Spares<D> {
     /// Reuses a retired log file, or deletes it if there are enough spares. The caller makes that
     /// durable. The file is zeroed once no reader has it open.
     pub(crate) fn recycle(&mut self, path: &Path, file: Arc<D::File>) -> Result<(), DiskError> {
-        let coming = self.ready.len() + usize::from(self.making.is_some()) + self.retired.len();
-        if coming >= POOL || file.length()? != self.file_bytes {
+        let spare_count =
+            self.ready.len() + usize::from(self.making.is_some()) + self.retired.len();
+        if spare_count >= POOL || file.length()? != self.file_bytes {
             return self.disk.remove(path);
         }
         let number = self.take_number();
@@ -209,8 +210,8 @@ impl<D: Disk> Spares<D> {
         if self.making.is_none() && self.retired.is_empty() {
             return Ok(SpareProgress::Ready);
         }
-        if let Some(making) = self.making.take() {
-            self.disk.remove(&making.path)?;
+        if let Some(spare) = self.making.take() {
+            self.disk.remove(&spare.path)?;
         }
         self.drop_retired()?;
         self.disk.sync_dir(&self.directory)?;
@@ -262,8 +263,8 @@ impl<D: Disk> Spares<D> {
     }
 
     fn begin(&mut self) -> Result<SpareInProgress<D::File>, DiskError> {
-        if let Some(making) = self.unread() {
-            return Ok(making);
+        if let Some(spare) = self.unread() {
+            return Ok(spare);
         }
         let number = self.take_number();
         let path = names::spare_in_making(&self.directory, number);
@@ -277,21 +278,21 @@ impl<D: Disk> Spares<D> {
         })
     }
 
-    fn advance(&mut self, mut making: SpareInProgress<D::File>) -> Result<(), DiskError> {
-        let piece = making.bytes.saturating_sub(making.zeroed).min(STEP);
-        making
+    fn advance(&mut self, mut spare: SpareInProgress<D::File>) -> Result<(), DiskError> {
+        let chunk_bytes = spare.bytes.saturating_sub(spare.zeroed).min(STEP);
+        spare
             .file
-            .write_zeros_at(making.zeroed, usize::try_from(piece).unwrap_or(BLOCK))?;
-        making.file.sync_data()?;
-        making.zeroed = making.zeroed.saturating_add(piece);
-        if making.zeroed < making.bytes {
-            self.making = Some(making);
+            .write_zeros_at(spare.zeroed, usize::try_from(chunk_bytes).unwrap_or(BLOCK))?;
+        spare.file.sync_data()?;
+        spare.zeroed = spare.zeroed.saturating_add(chunk_bytes);
+        if spare.zeroed < spare.bytes {
+            self.making = Some(spare);
             return Ok(());
         }
-        let ready = names::ready_spare(&self.directory, making.number);
-        self.disk.rename(&making.path, &ready)?;
+        let ready_path = names::ready_spare(&self.directory, spare.number);
+        self.disk.rename(&spare.path, &ready_path)?;
         self.disk.sync_dir(&self.directory)?;
-        self.ready.push_back((ready, making.bytes));
+        self.ready.push_back((ready_path, spare.bytes));
         Ok(())
     }
 

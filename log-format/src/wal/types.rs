@@ -94,8 +94,10 @@ impl WalOptions {
 
     /// Bytes of the largest batch: it must fit into any file.
     pub fn max_batch(&self) -> usize {
-        let room = self.first_file_bytes().saturating_sub(super::BLOCK_BYTES);
-        usize::try_from(room).unwrap_or(usize::MAX).min(MAX_BATCH)
+        let usable_bytes = self.first_file_bytes().saturating_sub(super::BLOCK_BYTES);
+        usize::try_from(usable_bytes)
+            .unwrap_or(usize::MAX)
+            .min(MAX_BATCH)
     }
 }
 

@@ -33,8 +33,8 @@ impl<F: DiskFile> Window<F> {
     /// Bytes at an offset, fewer at the end of the file.
     pub(crate) fn at(&mut self, offset: u64, length: usize) -> Result<&[u8], DiskError> {
         let end = offset.saturating_add(length as u64).min(self.length);
-        let held = self.start.saturating_add(self.bytes.len() as u64);
-        if offset < self.start || held < end {
+        let buffered_end = self.start.saturating_add(self.bytes.len() as u64);
+        if offset < self.start || buffered_end < end {
             self.load(offset.min(end), end)?;
         }
         let from = usize::try_from(offset.saturating_sub(self.start)).unwrap_or(usize::MAX);
@@ -43,13 +43,13 @@ impl<F: DiskFile> Window<F> {
     }
 
     fn load(&mut self, offset: u64, end: u64) -> Result<(), DiskError> {
-        let ahead = end.max(offset.saturating_add(READ_AHEAD)).min(self.length);
-        let read = self.read(offset, ahead);
+        let read_ahead_end = end.max(offset.saturating_add(READ_AHEAD)).min(self.length);
+        let result = self.read(offset, read_ahead_end);
         // An unreadable sector affects only the reads that need it.
-        if read.is_err() && end < ahead {
+        if result.is_err() && end < read_ahead_end {
             self.read(offset, end)
         } else {
-            read
+            result
         }
     }
 
@@ -59,10 +59,10 @@ impl<F: DiskFile> Window<F> {
         self.start = offset;
         self.bytes.clear();
         self.bytes.resize(size, 0);
-        let read = self.file.read_at(offset, &mut self.bytes);
-        if read.is_err() {
+        let result = self.file.read_at(offset, &mut self.bytes);
+        if result.is_err() {
             self.bytes.clear();
         }
-        read
+        result
     }
 }

@@ -103,17 +103,17 @@ fn killed_at_every_change_of_the_disk_it_is_built_to_the_same_seal() {
 
 #[test]
 fn every_flipped_byte_of_every_file_is_seen_and_repaired_from_a_peer() {
-    let (sound, seal) = disk();
+    let (sound_disk, seal) = disk();
     let directory = chapter::directory_of(data(), seal.chapter);
-    for name in sound.list(&directory).unwrap() {
+    for name in sound_disk.list(&directory).unwrap() {
         let path = directory.join(&name);
-        for at in 0..sound.contents(&path).unwrap().len() {
-            let disk = sound.fork();
+        for at in 0..sound_disk.contents(&path).unwrap().len() {
+            let disk = sound_disk.fork();
             assert!(disk.flip_bit(&path, at as u64 * 8 + at as u64 % 8));
-            let seen = chapter::seals(&disk, data())
+            let verified = chapter::seals(&disk, data())
                 .and_then(|seals| chapter::verify(&disk, data(), seals.first().unwrap()).map(drop));
             assert!(
-                seen.is_err_and(|error| error.is_damage()),
+                verified.is_err_and(|error| error.is_damage()),
                 "{name}, byte {at}"
             );
             let part = Part::ALL.into_iter().find(|part| part.file_name() == name);
@@ -125,7 +125,7 @@ fn every_flipped_byte_of_every_file_is_seen_and_repaired_from_a_peer() {
                 // A flipped bit in a compressed file may have no effect, so that the file still
                 // matches its seal.
                 if !chapter::rebuild_sidecar(&disk, data(), &seal, None).unwrap() {
-                    stage(&disk, &sound, part);
+                    stage(&disk, &sound_disk, part);
                 }
             } else if name == chapter::FILES {
                 assert_eq!(damage, Some(Part::ALL.to_vec()), "{name}, byte {at}");
@@ -162,11 +162,11 @@ fn a_missing_file_is_seen_and_never_taken_for_an_erased_one() {
 fn erased_payloads_are_in_no_file_and_the_chapter_is_still_sound() {
     let (disk, seal) = disk();
     let salted = [0x5a; 16];
-    let holds = |disk: &MemoryDisk, wanted: &[u8]| {
+    let holds = |disk: &MemoryDisk, needle: &[u8]| {
         told(disk, &seal)
             .unwrap()
             .iter()
-            .any(|entry| entry.data.windows(wanted.len()).any(|data| data == wanted))
+            .any(|entry| entry.data.windows(needle.len()).any(|data| data == needle))
     };
     assert!(holds(&disk, &salted));
     assert_eq!(chapter::erase(&disk, data(), seal.chapter).unwrap(), 1);
@@ -175,26 +175,26 @@ fn erased_payloads_are_in_no_file_and_the_chapter_is_still_sound() {
     assert!(disk.contents(&path(ATTACK)).is_none());
     let checked = chapter::verify(&disk, data(), &seal).unwrap();
     assert!(0 < checked.erased && checked.erased < checked.events);
-    for (told, written) in told(&disk, &seal).unwrap().iter().zip(entries(1)) {
-        let (Some(told), Some(written)) = (
-            verify::decode(told).unwrap(),
+    for (read_back, written) in told(&disk, &seal).unwrap().iter().zip(entries(1)) {
+        let (Some(read_back), Some(written)) = (
+            verify::decode(read_back).unwrap(),
             verify::decode(&written).unwrap(),
         ) else {
-            assert_eq!(*told, written);
+            assert_eq!(*read_back, written);
             continue;
         };
         assert_eq!(
-            (told.command, told.accepted_at),
+            (read_back.command, read_back.accepted_at),
             (written.command, written.accepted_at)
         );
-        for (told, written) in told.events.into_iter().zip(written.events) {
+        for (read_back, written) in read_back.events.into_iter().zip(written.events) {
             let kind = written.event.kind();
             let expected = if kind.class().is_erasable() {
                 Event::Erased(kind)
             } else {
                 written.event.clone()
             };
-            assert_eq!(told.event, expected);
+            assert_eq!(read_back.event, expected);
         }
     }
 }
@@ -207,9 +207,9 @@ fn killed_at_every_change_of_the_disk_an_erasure_is_finished_by_the_next() {
         disk.fail_after_changes(changes);
         let erased = chapter::erase(&disk, data(), seal.chapter);
         disk.crash(changes);
-        let told_between = told(&disk, &seal).unwrap();
+        let entries_after_crash = told(&disk, &seal).unwrap();
         assert_eq!(
-            told_between.len(),
+            entries_after_crash.len(),
             entries(1).len(),
             "after {changes} changes"
         );

@@ -181,26 +181,26 @@ fn batches_and_records_are_where_the_page_says() {
             number("header checksum"),
             u64::from(crc32c::crc32c(&batch[..76]))
         );
-        let mut left = body;
+        let mut rest = body;
         for (kind, index) in records {
             assert_eq!(
-                (record.number(left, "kind"), record.number(left, "index")),
+                (record.number(rest, "kind"), record.number(rest, "index")),
                 (kinds[kind], index)
             );
-            let length = usize::try_from(record.number(left, "length")).expect("small");
+            let length = usize::try_from(record.number(rest, "length")).expect("small");
             let payload = record.place("payload").0;
             let is_envelope = index == 2;
             let label = (
-                record.number(left, "classes"),
-                record.number(left, "schema"),
+                record.number(rest, "classes"),
+                record.number(rest, "schema"),
             );
             assert_eq!(label, if is_envelope { (0b111, 1) } else { (0, 0) });
             if is_envelope {
-                assert_eq!(left[payload..payload + length], golden("envelope-1-fifth"));
+                assert_eq!(rest[payload..payload + length], golden("envelope-1-fifth"));
             }
-            left = &left[payload + length..];
+            rest = &rest[payload + length..];
         }
-        assert!(left.is_empty());
+        assert!(rest.is_empty());
     }
 }
 
@@ -238,17 +238,17 @@ fn a_spool_is_as_the_page_says() {
         .map(|row| (row[0].clone(), row[1].parse().expect("a code")))
         .collect();
     let record = page.fields("Spool", "", 0);
-    let mut left = body;
+    let mut rest = body;
     for (kind, sequence, ordinal) in [("observation", 41, 1), ("action", 45, 2)] {
-        let number = |name| record.number(left, name);
+        let number = |name| record.number(rest, name);
         assert_eq!((number("kind"), number("reserved")), (kinds[kind], 0));
         assert_eq!((number("sequence"), number("ordinal")), (sequence, ordinal));
         assert_eq!(number("observed at"), sequence * 1_000_000_000);
         let end = record.place("payload").0 + usize::try_from(number("length")).expect("small");
-        assert_eq!(&left[record.place("payload").0..end], kind.as_bytes());
-        left = &left[end..];
+        assert_eq!(&rest[record.place("payload").0..end], kind.as_bytes());
+        rest = &rest[end..];
     }
-    assert!(left.is_empty());
+    assert!(rest.is_empty());
 }
 
 /// A spool's first file with an observation and an action.
@@ -307,21 +307,21 @@ fn the_envelope_is_where_the_page_says() {
         header.number(&bytes, "accepted at"),
         1_767_323_047_678_901_234
     );
-    let mut left = &bytes[header.place("count").1..];
+    let mut rest = &bytes[header.place("count").1..];
     for _ in 0..header.number(&bytes, "count") {
-        let salt = if left[4] == 3 { 16 } else { 0 };
+        let salt = if rest[4] == 3 { 16 } else { 0 };
         let event = page.nth_fields("Envelope", 1, "s", salt);
-        let kind = Kind::from_code(u16::from_le_bytes([left[0], left[1]])).expect("a kind");
-        assert_eq!(event.number(left, "class"), u64::from(kind.class().code()));
-        assert_eq!(event.number(left, "observed at"), 1_767_323_046_678_901_234);
-        assert!(event.bytes(left, "salt").iter().all(|byte| *byte == 0x5a));
+        let kind = Kind::from_code(u16::from_le_bytes([rest[0], rest[1]])).expect("a kind");
+        assert_eq!(event.number(rest, "class"), u64::from(kind.class().code()));
+        assert_eq!(event.number(rest, "observed at"), 1_767_323_046_678_901_234);
+        assert!(event.bytes(rest, "salt").iter().all(|byte| *byte == 0x5a));
         let start = event.place("payload").0;
-        let end = start + usize::try_from(event.number(left, "length")).expect("small");
-        let golden = golden(&format!("{}-{}", kind.name(), event.number(left, "schema")));
-        assert_eq!(left[start..end], golden);
-        left = &left[end..];
+        let end = start + usize::try_from(event.number(rest, "length")).expect("small");
+        let golden = golden(&format!("{}-{}", kind.name(), event.number(rest, "schema")));
+        assert_eq!(rest[start..end], golden);
+        rest = &rest[end..];
     }
-    assert!(left.is_empty());
+    assert!(rest.is_empty());
 }
 
 #[test]
@@ -437,11 +437,11 @@ fn frames(name: &str) -> Vec<Vec<u8>> {
         Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-fourth-{name}.zst"));
     let raw =
         zstd::decode_all(fs::read(path).expect("a golden file").as_slice()).expect("it unpacks");
-    let mut left = raw.as_slice();
+    let mut rest = raw.as_slice();
     let mut frames = Vec::new();
-    while !left.is_empty() {
-        let length = u32::from_le_bytes(skip(&mut left, 4).try_into().expect("four bytes"));
-        frames.push(skip(&mut left, length as usize).to_vec());
+    while !rest.is_empty() {
+        let length = u32::from_le_bytes(skip(&mut rest, 4).try_into().expect("four bytes"));
+        frames.push(skip(&mut rest, length as usize).to_vec());
     }
     frames
 }
@@ -596,54 +596,54 @@ impl Page {
         } else {
             format!(", schema {schema}")
         };
-        let mut left = bytes.as_slice();
+        let mut rest = bytes.as_slice();
         let mut seen = Seen::new();
-        self.take(&format!("{}{older}", kind.name()), &mut left, &mut seen);
+        self.take(&format!("{}{older}", kind.name()), &mut rest, &mut seen);
         assert!(
-            left.is_empty(),
+            rest.is_empty(),
             "{name}: {} bytes are not on the page",
-            left.len()
+            rest.len()
         );
         seen
     }
 
     /// Takes a value of this type off the front.
-    fn take(&self, name: &str, left: &mut &[u8], seen: &mut Seen) {
+    fn take(&self, name: &str, rest: &mut &[u8], seen: &mut Seen) {
         if let Some(item) = name.strip_prefix("list of ") {
-            for _ in 0..varint(left, 8) {
-                self.take(item, left, seen);
+            for _ in 0..varint(rest, 8) {
+                self.take(item, rest, seen);
             }
         } else if let Some(item) = name.strip_prefix("optional ") {
-            if flag(left) {
-                self.take(item, left, seen);
+            if flag(rest) {
+                self.take(item, rest, seen);
             }
         } else if let Some(count) = name.strip_suffix(" bytes") {
-            skip(left, count.parse().expect("a count"));
+            skip(rest, count.parse().expect("a count"));
         } else {
             match name {
-                "bool" => drop(flag(left)),
-                "u8" => drop(skip(left, 1)),
-                "u16" => drop(varint(left, 2)),
-                "u32" | "i32" => drop(varint(left, 4)),
-                "u64" => drop(varint(left, 8)),
-                name => self.take_section(name, left, seen),
+                "bool" => drop(flag(rest)),
+                "u8" => drop(skip(rest, 1)),
+                "u16" => drop(varint(rest, 2)),
+                "u32" | "i32" => drop(varint(rest, 4)),
+                "u64" => drop(varint(rest, 8)),
+                name => self.take_section(name, rest, seen),
             }
         }
     }
 
-    fn take_section(&self, name: &str, left: &mut &[u8], seen: &mut Seen) {
+    fn take_section(&self, name: &str, rest: &mut &[u8], seen: &mut Seen) {
         let table = &self
             .sections
             .get(name)
             .unwrap_or_else(|| panic!("{name} is not on the page"))[0];
         if table[0][0] == "Field" {
             for row in table[2..].iter() {
-                self.take(&row[1], left, seen);
+                self.take(&row[1], rest, seen);
             }
             return;
         }
-        let bytes_left = left.len();
-        let number = varint(left, 4).to_string();
+        let bytes_left = rest.len();
+        let number = varint(rest, 4).to_string();
         let row = table[2..].iter().find(|row| row[0] == number);
         let row = row.unwrap_or_else(|| panic!("{name} has no variant {number}"));
         seen.insert(format!("{name} {}", row[1]), (name.to_owned(), bytes_left));
@@ -654,7 +654,7 @@ impl Page {
             .map(|field| field.trim().replace("; schema", ", schema"))
             .filter(|field| !field.is_empty())
         {
-            self.take(&field, left, seen);
+            self.take(&field, rest, seen);
         }
     }
 
@@ -700,8 +700,8 @@ fn skip<'a>(left: &mut &'a [u8], count: usize) -> &'a [u8] {
     taken
 }
 
-fn flag(left: &mut &[u8]) -> bool {
-    match skip(left, 1) {
+fn flag(rest: &mut &[u8]) -> bool {
+    match skip(rest, 1) {
         [0] => false,
         [1] => true,
         other => panic!("{other:?} is not a flag"),
@@ -709,19 +709,19 @@ fn flag(left: &mut &[u8]) -> bool {
 }
 
 /// A number of at most this many bytes, in the shortest form.
-fn varint(left: &mut &[u8], widest: usize) -> u64 {
-    let first = skip(left, 1)[0];
-    let (size, least) = match first {
+fn varint(rest: &mut &[u8], max_bytes: usize) -> u64 {
+    let first = skip(rest, 1)[0];
+    let (size, min_value) = match first {
         251 => (2, 251),
         252 => (4, 1 << 16),
         253 => (8, 1 << 32),
         small => return small.into(),
     };
-    assert!(size <= widest);
+    assert!(size <= max_bytes);
     let mut number = [0; 8];
-    number[..size].copy_from_slice(skip(left, size));
+    number[..size].copy_from_slice(skip(rest, size));
     let number = u64::from_le_bytes(number);
-    assert!(least <= number, "{number} has a shorter form");
+    assert!(min_value <= number, "{number} has a shorter form");
     number
 }
 

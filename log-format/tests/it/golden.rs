@@ -46,7 +46,7 @@ fn every_sample_encodes_to_its_golden_bytes_and_text() {
 
 /// An existing file is never changed.
 fn add_missing_files() {
-    let both = |Sample { name, bytes, text }| {
+    let files_of = |Sample { name, bytes, text }| {
         [
             (format!("{name}.bin"), bytes),
             (format!("{name}.txt"), text.into_bytes()),
@@ -54,7 +54,7 @@ fn add_missing_files() {
     };
     for (name, contents) in samples::all()
         .into_iter()
-        .flat_map(both)
+        .flat_map(files_of)
         .chain(samples::compressed())
     {
         let path = folder().join(name);

@@ -164,7 +164,7 @@ fn erased_events_disappear_for_open_readers_and_exhausted_readers_hold_no_file()
     let mut host = Host::with_entries();
     let seal = host.seal(None, 12);
     host.wal.retire(seal.last.index.next()).unwrap();
-    let told = |history: &History<MemoryDisk>, from: u64, until: u64| {
+    let read = |history: &History<MemoryDisk>, from: u64, until: u64| {
         history
             .entries(LogIndex::new(from), LogIndex::new(until), u64::MAX)
             .unwrap()
@@ -175,13 +175,13 @@ fn erased_events_disappear_for_open_readers_and_exhausted_readers_hold_no_file()
     // One reader stops in the middle of the chapter, the other at its end.
     let middle = host.history();
     let end = host.history();
-    assert_eq!(told(&middle, 1, 2), host.written[..1]);
-    assert_eq!(told(&end, 1, 13), host.written[..12]);
+    assert_eq!(read(&middle, 1, 2), host.written[..1]);
+    assert_eq!(read(&end, 1, 13), host.written[..12]);
     let before = free();
     chapter::erase(&*host.disk, data(), seal.chapter).unwrap();
-    let erased = told(&host.history(), 2, 13);
+    let erased = read(&host.history(), 2, 13);
     assert_ne!(erased, host.written[1..12]);
-    assert_eq!(told(&middle, 2, 13), erased);
+    assert_eq!(read(&middle, 2, 13), erased);
     assert_eq!(free(), before + length);
 }
 
@@ -289,7 +289,7 @@ fn old_routine_is_erased_on_order_alone_and_the_seal_still_verifies() {
 fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
     for (operation, after) in [Operation::Write, Operation::Rename]
         .into_iter()
-        .flat_map(|other_operation| [(other_operation, 0), (other_operation, 1)])
+        .flat_map(|operation| [(operation, 0), (operation, 1)])
     {
         let (host, seal) = with_old_routine();
         host.disk.inject(Fault {
@@ -527,13 +527,13 @@ fn signature(key: &[u8; 32], seal: &[u8; 32]) -> Vec<u8> {
 fn without_chapters(entry: LogEntry) -> LogEntry {
     let envelope = verify::decode(&entry).unwrap();
     let is_of_chapters = |event: &Event| matches!(event, Event::Chapter(_));
-    let says = envelope.is_some_and(|envelope| {
+    let is_about_chapters = envelope.is_some_and(|envelope| {
         envelope
             .events
             .iter()
             .any(|recorded| is_of_chapters(&recorded.event))
     });
-    if says {
+    if is_about_chapters {
         LogEntry {
             data: Vec::new(),
             ..entry

@@ -206,12 +206,12 @@ proptest! {
 /// Checks that the remaining entries are a suffix of what was written.
 fn check_suffix(reader: &WalReader<MemoryDisk>, model: &Model) -> Result<(), TestCaseError> {
     let base = reader.base();
-    let (gone, kept) = model
+    let (retired, kept) = model
         .entries
         .split_at(usize::try_from(base.index.get()).expect("small"));
     prop_assert_eq!(
         base.term,
-        gone.last().map_or(Term::new(0), |entry| entry.term)
+        retired.last().map_or(Term::new(0), |entry| entry.term)
     );
     let entries = reader
         .entries(base.index.next(), reader.last().index.next(), u64::MAX)
@@ -330,8 +330,11 @@ fn append(wal: &mut Wal<MemoryDisk>, model: &mut Model, step: &Step) -> bool {
     model
         .entries
         .truncate(usize::try_from(keep).expect("small"));
-    let room = wal.max_batch() - 200;
-    let lengths = step.lengths.iter().map(|length| (*length).min(room / 4));
+    let max_bytes = wal.max_batch() - 200;
+    let lengths = step
+        .lengths
+        .iter()
+        .map(|length| (*length).min(max_bytes / 4));
     let entries: Vec<LogEntry> = (keep + 1..)
         .zip(lengths)
         .map(|(index, length)| entry(index, term, length, step.zeros))

@@ -64,8 +64,8 @@ fn every_bit_of_one_batch_is_noticed_and_repaired_from_a_peer() {
 fn several_damaged_batches_and_headers_are_repaired_one_after_another() {
     let log = Log::new();
     for file in &log.files {
-        for place in [70, BLOCK + 10, BLOCK + 90] {
-            assert!(log.disk.flip_bit(file, place * 8 + 3));
+        for offset in [70, BLOCK + 10, BLOCK + 90] {
+            assert!(log.disk.flip_bit(file, offset * 8 + 3));
         }
     }
     let mut repairs = 0;
@@ -344,40 +344,40 @@ impl Log {
     /// Flips bits of one byte, and demands that this is noticed and that the same bytes are there
     /// in the end.
     fn survives(&self, file: &Path, byte: u64, mask: u8) -> Outcome {
-        let place = format!("{} byte {byte} mask {mask:#04x}", file.display());
+        let case = format!("{} byte {byte} mask {mask:#04x}", file.display());
         for bit in (0..8).filter(|bit| mask >> bit & 1 == 1) {
             assert!(self.disk.flip_bit(file, byte * 8 + bit));
         }
         let mut repairs = 0;
         while let Some(order) = repair::find(&*self.disk, data(), &identity())
-            .unwrap_or_else(|error| panic!("{place}: {error}"))
+            .unwrap_or_else(|error| panic!("{case}: {error}"))
         {
-            assert!(self.open().is_err(), "{place}: opened unrepaired");
+            assert!(self.open().is_err(), "{case}: opened unrepaired");
             self.apply(&order)
-                .unwrap_or_else(|error| panic!("{place}: {error}"));
+                .unwrap_or_else(|error| panic!("{case}: {error}"));
             repairs += 1;
-            assert!(repairs < 3, "{place}: no end of repairs");
+            assert!(repairs < 3, "{case}: no end of repairs");
         }
         let report =
             verify::verify(&*self.disk, data(), &|_, _, _| false).expect("look at the log");
         let (wal, recovered) = self
             .open()
-            .unwrap_or_else(|error| panic!("{place}: {error}"));
+            .unwrap_or_else(|error| panic!("{case}: {error}"));
         let outcome = match (repairs, recovered.ended, wal.scrubbed()) {
             (1, TailEnd::Clean, []) => Outcome::Repaired,
             (0, TailEnd::Clean, [stray]) => {
                 assert!(
                     (stray.offset..stray.offset + stray.length).contains(&byte),
-                    "{place}: {stray}"
+                    "{case}: {stray}"
                 );
-                assert!(!report.is_sound(), "{place}");
+                assert!(!report.is_sound(), "{case}");
                 Outcome::Scrubbed
             }
             (0, TailEnd::Torn { zeroed_bytes, .. }, []) if zeroed_bytes > 0 => Outcome::Torn,
-            other => panic!("{place}: {other:?}"),
+            other => panic!("{case}: {other:?}"),
         };
         drop(wal);
-        self.check_bytes(&place);
+        self.check_bytes(&case);
         outcome
     }
 
@@ -409,11 +409,11 @@ impl Log {
         Wal::open(Arc::clone(&self.disk), data(), setup())
     }
 
-    fn check_bytes(&self, place: &str) {
+    fn check_bytes(&self, case: &str) {
         for (file, expected) in self.files.iter().zip(&self.contents) {
             assert!(
                 self.disk.contents(file).as_ref() == Some(expected),
-                "{place}: {}",
+                "{case}: {}",
                 file.display()
             );
         }
@@ -435,10 +435,10 @@ impl Log {
     }
 
     /// The file and offset of the batch whose bytes match.
-    fn place_of(&self, is: impl Fn(&[u8]) -> bool) -> (PathBuf, u64) {
+    fn place_of(&self, is_match: impl Fn(&[u8]) -> bool) -> (PathBuf, u64) {
         for (file, contents) in self.files.iter().zip(&self.contents) {
             for (block, bytes) in contents.chunks(4_096).enumerate() {
-                if bytes.starts_with(b"WBAT") && is(bytes) {
+                if bytes.starts_with(b"WBAT") && is_match(bytes) {
                     return (file.clone(), block as u64 * BLOCK);
                 }
             }

@@ -110,7 +110,7 @@ fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
         );
         assert!(spool.bytes() <= SMALL.bound_bytes);
     }
-    let gone: u64 = dropped.iter().map(|dropped| dropped.count.unwrap()).sum();
+    let dropped_count: u64 = dropped.iter().map(|dropped| dropped.count.unwrap()).sum();
     let found = items(&spool, 1);
     let actions: Vec<u64> = (1..=30).filter(|sequence| sequence % 4 == 1).collect();
     let kept = kept(&found);
@@ -118,7 +118,7 @@ fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
         actions.iter().all(|action| kept.contains(action)),
         "{kept:?}"
     );
-    assert_eq!(kept.len() as u64 + gone, 30);
+    assert_eq!(kept.len() as u64 + dropped_count, 30);
     assert!(kept.ends_with(&[28, 29, 30]), "{kept:?}");
     check_gaps(&found, 1, 30);
     drop(spool);
@@ -323,7 +323,7 @@ fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
         spool.append(&[record(5, 5_000, true)]),
         Err(SpoolError::Low { .. })
     ));
-    // What was given up goes away, and what was begun has room for what fits into it.
+    // Acknowledged files are deleted, and the open file still takes records that fit.
     assert_eq!(
         spool.prepare_spare().unwrap(),
         log_format::wal::SpareProgress::Ready
@@ -403,7 +403,7 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
             .unwrap()
             .0
     };
-    let spoil = |disk: &Arc<MemoryDisk>, file: usize, sector: usize, defect: Defect| {
+    let inject_defect = |disk: &Arc<MemoryDisk>, file: usize, sector: usize, defect: Defect| {
         assert!(disk.inject_defect(&files(disk)[file], sector, defect));
     };
     let disk = Arc::new(MemoryDisk::new());
@@ -411,7 +411,7 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
     start(&disk, 1)
         .append(&[record(number(1, 1), 10, true)])
         .unwrap();
-    spoil(&disk, 0, 0, Defect::Lost);
+    inject_defect(&disk, 0, 0, Defect::Lost);
     let mut second = start(&disk, 2);
     for next in 1..=2 {
         second.append(&[record(number(2, next), 10, true)]).unwrap();
@@ -419,13 +419,13 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
     drop(second);
     // Neither the file that records the first loss nor the next one can be read, so the last
     // ordinals are unknown.
-    spoil(&disk, 0, 0, Defect::Lost);
-    spoil(&disk, 1, 0, Defect::Unreadable { times: 2 });
+    inject_defect(&disk, 0, 0, Defect::Lost);
+    inject_defect(&disk, 1, 0, Defect::Unreadable { times: 2 });
     start(&disk, 3)
         .append(&[record(number(3, 1), 10, true)])
         .unwrap();
     // The second file is there again, but for its second record.
-    spoil(
+    inject_defect(
         &disk,
         0,
         2 * SECTORS_OF_A_BLOCK,
@@ -433,8 +433,9 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
     );
     let items = items(&start(&disk, 4), 1);
     assert_eq!(kept(&items), [number(2, 1), number(3, 1)]);
-    let is_said = |gap: &SpoolDropped| (gap.from.get()..=gap.to.get()).contains(&number(2, 2));
-    assert!(gaps(&items).iter().any(is_said), "{items:?}");
+    let covers_lost_record =
+        |gap: &SpoolDropped| (gap.from.get()..=gap.to.get()).contains(&number(2, 2));
+    assert!(gaps(&items).iter().any(covers_lost_record), "{items:?}");
 }
 
 #[test]

@@ -145,12 +145,12 @@ impl Agent {
     /// Applies new orders, which must name only networks whose probe port exists.
     pub fn order(&mut self, orders: &Orders, now: Duration) {
         self.host = orders.host;
-        let mut before = std::mem::take(&mut self.probes);
+        let mut old_probes = std::mem::take(&mut self.probes);
         for network in &orders.networks {
-            let known = before
+            let existing = old_probes
                 .remove(&network.name)
-                .filter(|known| known.fits(network));
-            let mut probe = known.unwrap_or_else(|| Probe::new(network, now));
+                .filter(|existing| existing.fits(network));
+            let mut probe = existing.unwrap_or_else(|| Probe::new(network, now));
             probe.order(network, now);
             self.probes.insert(network.name.clone(), probe);
         }
@@ -161,12 +161,12 @@ impl Agent {
     /// Does what is due, and returns the latest time for the next call.
     pub fn tick(
         &mut self,
-        held: &[LocalServer],
+        local_servers: &[LocalServer],
         now: Duration,
-        acts: &mut Vec<AgentAction>,
+        actions: &mut Vec<AgentAction>,
     ) -> Duration {
         for probe in self.probes.values_mut() {
-            probe.tick(self.host, now, acts);
+            probe.tick(self.host, now, actions);
         }
         let gateway_of = |name: &str| {
             self.probes
@@ -174,16 +174,17 @@ impl Agent {
                 .map(|probe| probe.gateway)
                 .unwrap_or_default()
         };
-        self.source_side.tick(held, gateway_of, now, acts);
-        let is_claiming = self.standby_side.tick(gateway_of, now, acts);
+        self.source_side
+            .tick(local_servers, gateway_of, now, actions);
+        let is_claiming = self.standby_side.tick(gateway_of, now, actions);
         let status_of = |target: &SipTarget| match gateway_of(&target.network).is_reached(now) {
             true => self.standby_side.status_of(target),
             false => ServerStatus::Undisturbed,
         };
-        self.sip_checks.tick(status_of, now, acts);
-        self.ask_servers(held, SERVERS_FIRST, now, acts);
-        self.ask_gateways(held, now, acts);
-        self.ask_servers(held, SERVERS_AT_MOST, now, acts);
+        self.sip_checks.tick(status_of, now, actions);
+        self.ask_servers(local_servers, SERVERS_FIRST, now, actions);
+        self.ask_gateways(local_servers, now, actions);
+        self.ask_servers(local_servers, SERVERS_AT_MOST, now, actions);
         now + if is_claiming {
             CLAIM_INTERVAL
         } else {
@@ -193,43 +194,55 @@ impl Agent {
 
     fn ask_servers(
         &mut self,
-        held: &[LocalServer],
+        local_servers: &[LocalServer],
         limit: usize,
         now: Duration,
-        acts: &mut Vec<AgentAction>,
+        actions: &mut Vec<AgentAction>,
     ) {
         while self.budget.has_room(AGENT_SHARE, now) && self.server_budget.has_room(limit, now) {
-            let Some(question) = (0..AgentPart::COUNT).find_map(|_| self.next_question(held, now))
+            let Some(probe_action) =
+                (0..AgentPart::COUNT).find_map(|_| self.next_question(local_servers, now))
             else {
                 return;
             };
             self.budget.book(AGENT_SHARE, now);
             self.server_budget.book(limit, now);
-            acts.push(question);
+            actions.push(probe_action);
         }
     }
 
-    fn next_question(&mut self, held: &[LocalServer], now: Duration) -> Option<AgentAction> {
+    fn next_question(
+        &mut self,
+        local_servers: &[LocalServer],
+        now: Duration,
+    ) -> Option<AgentAction> {
         let agent_part = self.agent_part;
         self.agent_part = agent_part.next();
         match agent_part {
             AgentPart::StandbySide => self
                 .standby_side
                 .ask(|server| self.sip_checks.has_fallen_silent(server, now), now),
-            AgentPart::SourceSide => self.source_side.ask(held, now),
+            AgentPart::SourceSide => self.source_side.ask(local_servers, now),
             AgentPart::SipChecks => self.sip_checks.ask(now),
         }
     }
 
     /// Probes the gateways that are due, starting with those that have waited longest.
-    fn ask_gateways(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
-        let kept = held
+    fn ask_gateways(
+        &mut self,
+        local_servers: &[LocalServer],
+        now: Duration,
+        actions: &mut Vec<AgentAction>,
+    ) {
+        let not_replaced = local_servers
             .iter()
             .filter(|local| !self.source_side.is_replaced(local));
-        let with_servers = BTreeSet::from_iter(kept.clone().map(|local| local.network.as_str()));
-        let mut followed_closely = self.standby_side.urgent_networks(now);
-        followed_closely.extend(
-            kept.filter(|local| !local.gate.is_open(now))
+        let networks_with_servers =
+            BTreeSet::from_iter(not_replaced.clone().map(|local| local.network.as_str()));
+        let mut urgent_networks = self.standby_side.urgent_networks(now);
+        urgent_networks.extend(
+            not_replaced
+                .filter(|local| !local.gate.is_open(now))
                 .map(|local| local.network.as_str()),
         );
         let mut due = Vec::new();
@@ -238,8 +251,8 @@ impl Agent {
             .values_mut()
             .filter(|probe| !probe.network.is_unshared)
         {
-            let has_servers = with_servers.contains(probe.network.name.as_str());
-            let is_followed = followed_closely.contains(probe.network.name.as_str());
+            let has_servers = networks_with_servers.contains(probe.network.name.as_str());
+            let is_followed = urgent_networks.contains(probe.network.name.as_str());
             let interval = if has_servers && !probe.gateway.is_reached(now) {
                 URGENT_INTERVAL
             } else if is_followed {
@@ -264,23 +277,25 @@ impl Agent {
             && let Some((_, probe)) = due.pop()
         {
             self.budget.book(AGENT_SHARE, now);
-            acts.push(probe.ask_gateway(now));
+            actions.push(probe.ask_gateway(now));
         }
     }
 
     /// Handles a frame from the named network. The caller has verified a notice's signature.
     pub fn hear(
         &mut self,
-        name: &str,
+        network_name: &str,
         frame: &Frame,
-        held: &[LocalServer],
+        all_local_servers: &[LocalServer],
         now: Duration,
-        acts: &mut Vec<AgentAction>,
+        actions: &mut Vec<AgentAction>,
     ) {
-        let Some(probe) = self.probes.get_mut(name) else {
+        let Some(probe) = self.probes.get_mut(network_name) else {
             return;
         };
-        let local_servers = held.iter().filter(|local| local.network == name);
+        let local_servers = all_local_servers
+            .iter()
+            .filter(|local| local.network == network_name);
         match frame {
             Frame::WhoHas(..) | Frame::WhoServes(..) => {}
             // The bridge floods the host's own broadcasts to the probe port, too.
@@ -303,7 +318,7 @@ impl Agent {
                 };
                 // The lease counts from the probe, so a late answer gives no extra time.
                 let open = local_servers.filter(|local| local.gate.is_open(now));
-                acts.extend(open.map(|local| AgentAction::Renew(local.server, asked_at)));
+                actions.extend(open.map(|local| AgentAction::Renew(local.server, asked_at)));
             }
             // A router with proxy ARP answers for any address.
             Frame::Has(_, mac) if probe.gateway.has_mac(*mac) => {}
@@ -311,16 +326,16 @@ impl Agent {
                 for local in local_servers.filter(|local| local.address == *address) {
                     self.source_side.note_rival(local, now);
                 }
-                let is_meant =
+                let is_match =
                     |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
                 self.standby_side
-                    .answered(is_meant, AnsweredBy::Server, now);
+                    .answered(is_match, AnsweredBy::Server, now);
             }
             Frame::Notice(NoticeKind::Here, host, servers) => {
-                let is_named = |server| servers.iter().any(|(named, _)| *named == server);
-                let is_meant =
-                    |watched: &WatchedServer| watched.holder == *host && is_named(watched.server);
-                self.standby_side.answered(is_meant, AnsweredBy::Agent, now);
+                let is_listed = |server| servers.iter().any(|(named, _)| *named == server);
+                let is_match =
+                    |watched: &WatchedServer| watched.holder == *host && is_listed(watched.server);
+                self.standby_side.answered(is_match, AnsweredBy::Agent, now);
             }
             Frame::Notice(
                 notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced),
@@ -338,18 +353,18 @@ impl Agent {
                     *host == self.host
                         && named(local).is_some_and(|epoch| {
                             self.source_side
-                                .is_here(local, *notice, epoch, is_reached, now, acts)
+                                .is_here(local, *notice, epoch, is_reached, now, actions)
                         })
                 };
-                let here = Vec::from_iter(
+                let present_servers = Vec::from_iter(
                     local_servers
                         .filter(is_here)
                         .map(|local| (local.server, local.gate.epoch)),
                 );
-                if !here.is_empty() {
-                    acts.push(AgentAction::Send(
-                        name.to_owned(),
-                        Frame::Notice(NoticeKind::Here, self.host, here),
+                if !present_servers.is_empty() {
+                    actions.push(AgentAction::Send(
+                        network_name.to_owned(),
+                        Frame::Notice(NoticeKind::Here, self.host, present_servers),
                     ));
                 }
             }
@@ -359,11 +374,11 @@ impl Agent {
     /// Records that a server has answered an [`AgentAction::AskSip`].
     pub fn hear_sip(&mut self, server: ServerId, now: Duration) {
         if let Some(target) = self.sip_checks.answered(server, now) {
-            let is_meant = |watched: &WatchedServer| {
+            let is_match = |watched: &WatchedServer| {
                 watched.server == server && watched.holder == target.holder
             };
             self.standby_side
-                .answered(is_meant, AnsweredBy::Server, now);
+                .answered(is_match, AnsweredBy::Server, now);
         }
     }
 

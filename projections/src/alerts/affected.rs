@@ -68,7 +68,7 @@ impl FailoverOutcome {
 
     /// Describes this outcome, in the singular or plural according to `servers`.
     pub const fn describe(self, servers: usize) -> &'static str {
-        let (one, many) = match self {
+        let (singular, plural) = match self {
             Self::FailsOver(_) => ("fails over", "fail over"),
             Self::TakenOver(_) => ("is being taken over", "are being taken over"),
             Self::HasLeft(_) => ("has moved", "have moved"),
@@ -77,7 +77,7 @@ impl FailoverOutcome {
             Self::Unknown => ("may run on", "may run on"),
             Self::StaysPluggedIn => ("runs on", "run on"),
         };
-        if servers == 1 { one } else { many }
+        if servers == 1 { singular } else { plural }
     }
 }
 
@@ -94,27 +94,27 @@ pub struct Affected<'a> {
 }
 
 /// The servers that an alert affects, in the order of their failover outcomes.
-pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
+pub fn affected<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
     let host = if is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)) {
         alert.host
     } else {
         None
     };
     let row = |server: &'a Subject| {
-        let existing_server = host.and(shown.compute.server(server.id));
+        let existing_server = host.and(hosting.compute.server(server.id));
         let (outcome, point) = existing_server
             .zip(host)
-            .map(|(server, host)| outcome_of(shown, server, host))
+            .map(|(server, host)| outcome_of(hosting, server, host))
             .unzip();
         let since = existing_server
-            .and_then(|server| shown.compute.outage_of(server))
+            .and_then(|server| hosting.compute.outage_of(server))
             .map_or(alert.since, |(_, since)| since);
-        let since = shown
+        let since = hosting
             .compute
             .unanswered_since(server.id)
             .map_or(since, |silent| silent.max(since));
-        let hold =
-            existing_server.and_then(|server| shown.compute.failover_of(server, shown.now)?.err());
+        let hold = existing_server
+            .and_then(|server| hosting.compute.failover_of(server, hosting.now)?.err());
         Affected {
             server,
             outcome,
@@ -138,10 +138,10 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
     };
     let outcomes = Vec::from_iter(rows.iter().filter_map(|row| row.outcome));
     let groups = outcomes
-        .chunk_by(|one, other| one.name() == other.name())
+        .chunk_by(|left, right| left.name() == right.name())
         .enumerate()
-        .filter_map(|(place, group)| {
-            let noun = match (place, group.len()) {
+        .filter_map(|(index, group)| {
+            let noun = match (index, group.len()) {
                 (0, 1) => " server",
                 (0, _) => " servers",
                 _ => "",
@@ -163,11 +163,11 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
 /// The failover outcome of a server of this host, with the recovery point from which it would
 /// start.
 pub(super) fn outcome_of<'a>(
-    shown: Hosting<'a>,
+    hosting: Hosting<'a>,
     server: &'a Server,
     host: HostId,
 ) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
-    let compute = shown.compute;
+    let compute = hosting.compute;
     if server.place.host != host {
         return (FailoverOutcome::HasLeft(server.place.host), None);
     }
@@ -195,23 +195,23 @@ pub(super) fn outcome_of<'a>(
     let outage = compute.outage_of(server).map(|(outage, _)| outage);
     let is_leased = compute.is_leased(server) && compute.has_lease(server);
     match (
-        compute.failover_of(server, shown.now),
+        compute.failover_of(server, hosting.now),
         outage,
         compute.best_recovery(server),
     ) {
         (_, None, _) if compute.is_answering(server.id) => (FailoverOutcome::StaysPluggedIn, None),
-        (_, Some(OutageReason::Host), _) if shown.may_run_on(server) => {
+        (_, Some(OutageReason::Host), _) if hosting.may_run_on(server) => {
             (FailoverOutcome::Unknown, None)
         }
-        (Some(Ok(at)), Some(OutageReason::Uplink), _) => {
-            (FailoverOutcome::FailsOver(at.host), None)
+        (Some(Ok(recovery)), Some(OutageReason::Uplink), _) => {
+            (FailoverOutcome::FailsOver(recovery.host), None)
         }
-        (Some(Ok(at)), ..) => (FailoverOutcome::FailsOver(at.host), at.point),
+        (Some(Ok(recovery)), ..) => (FailoverOutcome::FailsOver(recovery.host), recovery.point),
         (_, Some(OutageReason::Uplink), _) => (FailoverOutcome::NeedsPerson, None),
-        (_, Some(OutageReason::Host), _) if shown.is_active(host) && !is_leased => {
+        (_, Some(OutageReason::Host), _) if hosting.is_active(host) && !is_leased => {
             (FailoverOutcome::StaysPluggedIn, None)
         }
-        (.., Some(at)) => (FailoverOutcome::NeedsPerson, at.point),
+        (.., Some(recovery)) => (FailoverOutcome::NeedsPerson, recovery.point),
         (.., None) => (FailoverOutcome::NoPoint, None),
     }
 }

@@ -5,10 +5,10 @@ use log_format::outcomes::{AudioOutcomes, Outcome};
 
 use super::{AlertKind, AlertTarget, Findings};
 
-pub(super) fn of_server(about: &AlertTarget, outcomes: &AudioOutcomes, findings: &mut Findings) {
+pub(super) fn of_server(target: &AlertTarget, outcomes: &AudioOutcomes, findings: &mut Findings) {
     let remedy = format!(
         "`palisade server calls {} --bad` has the calls and the evidence",
-        about.subject.name
+        target.subject.name
     );
     for (kind, outcome, side) in [
         (
@@ -23,14 +23,14 @@ pub(super) fn of_server(about: &AlertTarget, outcomes: &AudioOutcomes, findings:
             "the network of an office",
         ),
     ] {
-        find(about, kind, outcome, side, &remedy, findings);
+        find(target, kind, outcome, side, &remedy, findings);
     }
 }
 
-pub(super) fn of_uplink(about: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
+pub(super) fn of_uplink(target: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
     let remedy = "look at the host's interface, its switch and its provider; `palisade calls list --bad` has the calls";
     find(
-        about,
+        target,
         AlertKind::AudioUplink,
         outcome,
         "its uplink",
@@ -40,7 +40,7 @@ pub(super) fn of_uplink(about: &AlertTarget, outcome: &Outcome<u32>, findings: &
 }
 
 fn find(
-    about: &AlertTarget,
+    target: &AlertTarget,
     kind: AlertKind,
     outcome: &Outcome<u32>,
     side: &str,
@@ -49,13 +49,13 @@ fn find(
 ) {
     match outcome {
         Outcome::Works => {}
-        Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
+        Outcome::Unknown => drop(findings.undecided.insert(target.id(kind))),
         Outcome::Fails(calls) => {
             let text = format!(
                 "{}: {calls} recent calls had bad audio because of {side}",
-                about.subject.name
+                target.subject.name
             );
-            findings.found.push(about.alert(kind, &text, remedy));
+            findings.found.push(target.alert(kind, &text, remedy));
         }
     }
 }

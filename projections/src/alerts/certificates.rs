@@ -11,41 +11,44 @@ use crate::read::{Hosting, moment};
 /// How long a renewal may be queued before it counts as failing.
 const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     let is_needed = |certificate: &Certificate<'_>| {
         certificate
             .server
-            .is_none_or(|server| server.is_on || shown.compute.taken_over_by(server.id).is_some())
+            .is_none_or(|server| server.is_on || hosting.compute.taken_over_by(server.id).is_some())
     };
-    for certificate in shown.compute.certificates().filter(is_needed) {
+    for certificate in hosting.compute.certificates().filter(is_needed) {
         let Some(name) = certificate.names.first() else {
             continue;
         };
-        let about = || {
+        let target = || {
             certificate.server.map_or_else(
                 || AlertTarget::named(SubjectKind::Cluster, name, name),
                 AlertTarget::server,
             )
         };
         match (
-            not_issued(shown, certificate, name, about),
+            not_issued(hosting, certificate, name, target),
             certificate
                 .installed()
                 .map(|certificate_installed| &certificate_installed.problem),
         ) {
             (Some(alert), _) => findings.found.push(alert),
             (None, Some(Some(problem))) => {
-                let text = format!("{} does not present its newest certificate", about().name());
+                let text = format!(
+                    "{} does not present its newest certificate",
+                    target().name()
+                );
                 let remedy = "fix that in the server, or restart it when it has no call";
                 findings.found.push(with_error(
-                    about().alert(AlertKind::CertificateFailing, &text, remedy),
+                    target().alert(AlertKind::CertificateFailing, &text, remedy),
                     problem,
                 ));
             }
             (None, None) if certificate.server.is_some() => {
                 findings.undecided.extend(
                     [AlertKind::CertificateFailing, AlertKind::CertificateExpired]
-                        .map(|kind| about().id(kind)),
+                        .map(|kind| target().id(kind)),
                 );
             }
             (None, _) => {}
@@ -54,18 +57,20 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 }
 
 fn not_issued(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     certificate: Certificate<'_>,
     name: &str,
-    about: impl Fn() -> AlertTarget,
+    target: impl Fn() -> AlertTarget,
 ) -> Option<Alert> {
-    let failed = certificate.record.failed.as_ref();
+    let failure = certificate.record.failed.as_ref();
     let (kind, text) = match &certificate.record.issued {
-        Some(issued) if issued.expires_at <= shown.now => (
+        Some(issued) if issued.expires_at <= hosting.now => (
             AlertKind::CertificateExpired,
             format!("the certificate for {name} has expired"),
         ),
-        Some(issued) if failed.is_some() || shown.now.since(issued.renew_at) > TIME_FOR_RENEWAL => {
+        Some(issued)
+            if failure.is_some() || hosting.now.since(issued.renew_at) > TIME_FOR_RENEWAL =>
+        {
             (
                 AlertKind::CertificateFailing,
                 format!(
@@ -74,14 +79,14 @@ fn not_issued(
                 ),
             )
         }
-        None if failed.is_some() => (
+        None if failure.is_some() => (
             AlertKind::CertificateFailing,
             format!("{name} gets no certificate"),
         ),
         Some(_) | None => return None,
     };
     let remedy = match certificate.is_running() {
-        true if failed.is_some_and(CertificateFailed::is_rate_limited) => format!(
+        true if failure.is_some_and(CertificateFailed::is_rate_limited) => format!(
             "a rate limit of the CA holds the order until {}, and renewals go first; ask the CA for a higher \
              limit, or name another with `palisade certificate acme`",
             moment(certificate.next_order())
@@ -94,7 +99,7 @@ fn not_issued(
         false => "it is renewed once the server runs in this cluster again".to_owned(),
     };
     Some(with_error(
-        about().alert(kind, &text, &remedy),
-        failed.map_or("", |failed| &failed.problem),
+        target().alert(kind, &text, &remedy),
+        failure.map_or("", |failure| &failure.problem),
     ))
 }

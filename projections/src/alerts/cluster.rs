@@ -23,7 +23,7 @@ impl ClusterView {
     /// host may be the one that is cut off.
     pub fn no_leader_alert(&self) -> Option<Alert> {
         let alert = no_leader(self)?;
-        let this = self.hosts.iter().find(|host| host.id == self.this)?;
+        let this_host = self.hosts.iter().find(|host| host.id == self.this)?;
         let missing = self
             .hosts
             .iter()
@@ -31,7 +31,7 @@ impl ClusterView {
         let missing = Vec::from_iter(missing.map(|host| host.name.as_str())).join(", ");
         let text = format!(
             "{}; {} gets no answer from {missing}",
-            alert.text, this.name
+            alert.text, this_host.name
         );
         Some(if missing.is_empty() {
             alert
@@ -42,18 +42,18 @@ impl ClusterView {
 }
 
 pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
-    let about = AlertTarget::cluster();
+    let target = AlertTarget::cluster();
     let settings = views.settings.current();
-    let watching = (settings.mode == EnforcementMode::Watch).then(|| {
-        about.alert(
+    let watch_only_alert = (settings.mode == EnforcementMode::Watch).then(|| {
+        target.alert(
             AlertKind::WatchOnly,
             "the cluster is in watch-only mode",
             "`palisade settings mode block` makes it drop packets",
         )
     });
-    let trial = settings.geo_trial.is_some().then(|| {
+    let trial_alert = settings.geo_trial.is_some().then(|| {
         let text = "a change of countries is on trial";
-        about.alert(
+        target.alert(
             AlertKind::CountriesOnTrial,
             text,
             "`palisade settings confirm` keeps it",
@@ -62,28 +62,33 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
     let feeds = views
         .feeds
         .iter()
-        .filter_map(|(name, found)| feed(name, found, now));
-    [watching, trial, unsent(views), license(views, now)]
-        .into_iter()
-        .flatten()
-        .chain(feeds)
-        .chain(
-            views
-                .mail
-                .alerts
-                .rate_limited(now)
-                .map(|customer| rate_limited(customer)),
-        )
-        .collect()
+        .filter_map(|(name, subscribed_feed)| feed(name, subscribed_feed, now));
+    [
+        watch_only_alert,
+        trial_alert,
+        unsent(views),
+        license(views, now),
+    ]
+    .into_iter()
+    .flatten()
+    .chain(feeds)
+    .chain(
+        views
+            .mail
+            .alerts
+            .rate_limited(now)
+            .map(|customer| rate_limited(customer)),
+    )
+    .collect()
 }
 
 /// The alert about messages that a mail server or webhook does not accept, or that were given up.
 fn unsent(views: &ReadModels) -> Option<Alert> {
     let mut troubles = Vec::new();
-    let mut failed = 0;
+    let mut failed_count = 0;
     for channel in Channel::ALL {
         let queue = views.mail.outbox.queue(channel);
-        failed += queue.failed().len();
+        failed_count += queue.failed().len();
         let trouble = match channel {
             Channel::Mail => "mails wait, since the mail server takes none",
             Channel::Webhook => "messages wait, since the webhook takes none",
@@ -92,10 +97,10 @@ fn unsent(views: &ReadModels) -> Option<Alert> {
             troubles.push(trouble.to_owned());
         }
     }
-    if failed > 0 {
+    if failed_count > 0 {
         troubles.push(format!(
-            "{failed} message{} could not be sent",
-            if failed == 1 { "" } else { "s" }
+            "{failed_count} message{} could not be sent",
+            if failed_count == 1 { "" } else { "s" }
         ));
     }
     let remedy = "`palisade mail queue` says why";
@@ -109,8 +114,8 @@ fn rate_limited(customer: &str) -> Alert {
         "the servers of {customer} have caused {ALERT_MAILS_PER_CUSTOMER} mails within an hour; further alerts about \
          them are sent when that hour is over"
     );
-    let about = AlertTarget::named(SubjectKind::Cluster, customer, customer);
-    about.alert(
+    let target = AlertTarget::named(SubjectKind::Cluster, customer, customer);
+    target.alert(
         AlertKind::AlertsRateLimited,
         &text,
         "`palisade alerts` lists all that are open",
@@ -147,11 +152,11 @@ fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
         (None, _) => return None,
     };
     let name = name.visible();
-    let about = AlertTarget::named(SubjectKind::Feed, &name, &name);
+    let target = AlertTarget::named(SubjectKind::Feed, &name, &name);
     let text = format!("feed {name}: {trouble}");
     Some(Alert {
         since,
-        ..about.alert(
+        ..target.alert(
             AlertKind::FeedFailing,
             &text,
             "`palisade feeds list` shows it",

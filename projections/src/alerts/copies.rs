@@ -23,12 +23,12 @@ const TIME_FOR_A_FIRST_COPY: Duration = DAY;
 const AFTERMATH: Duration = Duration::from_secs(60);
 
 pub(super) fn find(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     cluster: &ClusterView,
-    only: Option<&[ServerId]>,
+    only_servers: Option<&[ServerId]>,
     findings: &mut Findings,
 ) {
-    for plan in shown
+    for plan in hosting
         .compute
         .plans()
         .filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty())
@@ -39,7 +39,7 @@ pub(super) fn find(
         } else {
             "backup"
         };
-        let about = AlertTarget::named(SubjectKind::Schedule, &format!("{kind}/{name}"), name);
+        let target = AlertTarget::named(SubjectKind::Schedule, &format!("{kind}/{name}"), name);
         let command = if plan.is_replication() {
             "replication"
         } else {
@@ -47,9 +47,9 @@ pub(super) fn find(
         };
         let remedy = format!("`palisade {command} show {name}` has its runs");
         let alert =
-            |kind, trouble: &str| about.alert(kind, &format!("job {name}: {trouble}"), &remedy);
+            |kind, trouble: &str| target.alert(kind, &format!("job {name}: {trouble}"), &remedy);
         failed_run(
-            shown,
+            hosting,
             cluster,
             plan,
             alert(AlertKind::RunFailed, "its last run has errors"),
@@ -67,59 +67,62 @@ pub(super) fn find(
                 "its interval is shorter than a run".to_owned(),
             ),
             (
-                shown.compute.is_without_servers(plan),
+                hosting.compute.is_without_servers(plan),
                 AlertKind::ScheduleEmpty,
                 "it has no servers".to_owned(),
             ),
         ];
         // A default job may have no servers yet. Its transfer rate means nothing until it has some.
-        let is_waiting = plan.follows_defaults && shown.compute.is_without_servers(plan);
+        let is_waiting = plan.follows_defaults && hosting.compute.is_without_servers(plan);
         let troubles = troubles
             .into_iter()
-            .filter(|(is_there, ..)| *is_there && !is_waiting);
+            .filter(|(applies, ..)| *applies && !is_waiting);
         for (_, kind, trouble) in troubles {
-            let is_displaced =
-                |server: &Server| plan.selects(server) && awaits_copy_after_takeover(shown, server);
+            let is_displaced = |server: &Server| {
+                plan.selects(server) && awaits_copy_after_takeover(hosting, server)
+            };
             let is_explained =
-                kind == AlertKind::ScheduleEmpty && shown.compute.servers().any(is_displaced);
+                kind == AlertKind::ScheduleEmpty && hosting.compute.servers().any(is_displaced);
             // If a site runs the job's servers, the alert about that site covers these problems.
-            let mut selected = shown
+            let mut selected = hosting
                 .compute
                 .servers()
                 .filter(|server| plan.selects(server))
                 .peekable();
-            if selected.peek().is_none() || !selected.all(|server| is_at_site(shown, server)) {
+            if selected.peek().is_none() || !selected.all(|server| is_at_site(hosting, server)) {
                 findings.add(alert(kind, &trouble), is_explained);
             }
         }
     }
-    let unseen = shown
+    let unseen_points = hosting
         .compute
         .points()
-        .filter(|point| shown.compute.is_unseen(point));
-    let newest = BTreeMap::from_iter(unseen.map(|point| (point.server, point)));
-    findings
-        .found
-        .extend(newest.into_values().map(|point| left_behind(shown, point)));
-    findings.found.extend(orphans(shown));
-    let is_asked = |server: &Server| only.is_none_or(|ids| ids.contains(&server.id));
-    for server in shown
+        .filter(|point| hosting.compute.is_unseen(point));
+    let newest = BTreeMap::from_iter(unseen_points.map(|point| (point.server, point)));
+    findings.found.extend(
+        newest
+            .into_values()
+            .map(|point| left_behind(hosting, point)),
+    );
+    findings.found.extend(orphans(hosting));
+    let is_selected = |server: &Server| only_servers.is_none_or(|ids| ids.contains(&server.id));
+    for server in hosting
         .compute
         .servers()
-        .filter(|server| is_asked(server) && !is_at_site(shown, server))
+        .filter(|server| is_selected(server) && !is_at_site(hosting, server))
     {
-        of_server(shown, server, findings);
+        of_server(hosting, server, findings);
     }
 }
 
 /// The alert about the newest data that a server has left behind, for example on its former host
 /// after a takeover. The server may have been deleted since.
-fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
-    let subject = shown.compute.subject_of(point);
+fn left_behind(hosting: Hosting<'_>, point: &RecoveryPoint) -> Alert {
+    let subject = hosting.compute.subject_of(point);
     let id = format!("{:.8}", point.id.to_string());
     let name = &subject.name;
-    let host = shown.host_name(point.place.host);
-    let removal = match shown.compute.server(point.server) {
+    let host = hosting.host_name(point.place.host);
+    let removal = match hosting.compute.server(point.server) {
         Some(_) => format!("server points {name} --remove {id}"),
         None => format!("backup remove {id}"),
     };
@@ -128,7 +131,7 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
     let mut remedy = format!(
         "`palisade backup restore {id} --as {name}-old --isolated` lets you look at it, and `palisade {removal}` removes it"
     );
-    if shown.compute.is_newer_than_disk(point) && shown.compute.server(point.server).is_some() {
+    if hosting.compute.is_newer_than_disk(point) && hosting.compute.server(point.server).is_some() {
         text = format!(
             "the disk of {name} may have gone back in time, since it lacks the snapshot that was last \
              replicated; {host} keeps that data"
@@ -150,64 +153,64 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
 }
 
 /// The one alert about all images in shared pools that no host has any more.
-fn orphans(shown: Hosting<'_>) -> Option<Alert> {
-    let all = shown.compute.orphans();
+fn orphans(hosting: Hosting<'_>) -> Option<Alert> {
+    let orphans = hosting.compute.orphans();
     let pools = Vec::from_iter(BTreeSet::from_iter(
-        all.iter().map(|(_, place)| place.pool.as_str()),
+        orphans.iter().map(|(_, place)| place.pool.as_str()),
     ));
     let name = pools.first()?;
-    let servers = BTreeSet::from_iter(all.iter().map(|(server, _)| server)).len();
-    let whose = if servers == 1 {
+    let servers = BTreeSet::from_iter(orphans.iter().map(|(server, _)| server)).len();
+    let servers_text = if servers == 1 {
         "a server".to_owned()
     } else {
         format!("{servers} servers")
     };
     let text = format!(
-        "Ceph keeps earlier data of {whose}, but no host has its pool: {}",
+        "Ceph keeps earlier data of {servers_text}, but no host has its pool: {}",
         pools.join(", ")
     );
-    let about = AlertTarget::cluster();
+    let target = AlertTarget::cluster();
     let kind = AlertKind::CephOrphans;
     let remedy = format!(
         "`palisade storage init --kind rbd --name {name}` with Ceph's files lets a host clean it up, and brings \
          the snapshots back. `palisade alerts dismiss {}` gives the data up, and leaves it in Ceph",
-        about.id(kind)
+        target.id(kind)
     );
-    Some(about.alert(kind, &text, &remedy))
+    Some(target.alert(kind, &text, &remedy))
 }
 
-fn is_at_site(shown: Hosting<'_>, server: &Server) -> bool {
-    shown.compute.taken_over_by(server.id).is_some()
+fn is_at_site(hosting: Hosting<'_>, server: &Server) -> bool {
+    hosting.compute.taken_over_by(server.id).is_some()
 }
 
 /// Whether a job copies to a site that does not answer. The alert about that site covers the job.
-fn has_silent_site(shown: Hosting<'_>, plan: &ScheduleState) -> bool {
+fn has_silent_site(hosting: Hosting<'_>, plan: &ScheduleState) -> bool {
     site_of(plan)
-        .and_then(|site| shown.compute.site(site))
+        .and_then(|site| hosting.compute.site(site))
         .is_some_and(|state| state.problem.is_some())
 }
 
 /// Whether a server's former host is down, and no other host has received a recovery point since.
 /// The alert about that host covers the missing replica.
-fn awaits_copy_after_takeover(shown: Hosting<'_>, server: &Server) -> bool {
+fn awaits_copy_after_takeover(hosting: Hosting<'_>, server: &Server) -> bool {
     server
         .former_place
         .as_ref()
-        .is_some_and(|place| shown.compute.down_since(place.host).is_some())
-        && !shown
+        .is_some_and(|place| hosting.compute.down_since(place.host).is_some())
+        && !hosting
             .compute
             .replicas(server)
-            .any(|point| is_working(shown, point.place.host))
+            .any(|point| is_working(hosting, point.place.host))
 }
 
 /// The host that gets a job's copies of a server.
-fn target_of(shown: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Option<HostId> {
+fn target_of(hosting: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Option<HostId> {
     match &plan.schedule.destination {
-        Destination::Host(..) | Destination::AnyHost(_) => shown.compute.copy_host(plan, server),
+        Destination::Host(..) | Destination::AnyHost(_) => hosting.compute.copy_host(plan, server),
         Destination::Site(..) => None,
         // A server's own host uploads its backups.
-        Destination::Dataset(name) if shown.compute.repository(name).is_some() => None,
-        Destination::Dataset(name) => shown
+        Destination::Dataset(name) if hosting.compute.repository(name).is_some() => None,
+        Destination::Dataset(name) => hosting
             .compute
             .dataset(name)
             .map(|dataset| dataset.place.host),
@@ -216,7 +219,7 @@ fn target_of(shown: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Optio
 
 /// Adds one alert for all servers of a job whose last copy has failed.
 fn failed_run(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     cluster: &ClusterView,
     plan: &ScheduleState,
     alert: Alert,
@@ -225,8 +228,8 @@ fn failed_run(
     let failing = || {
         plan.failing
             .iter()
-            .filter_map(|id| shown.compute.server(*id))
-            .filter(|server| shown.compute.copies(plan, server) && !is_at_site(shown, server))
+            .filter_map(|id| hosting.compute.server(*id))
+            .filter(|server| hosting.compute.copies(plan, server) && !is_at_site(hosting, server))
     };
     if failing().next().is_none() {
         return;
@@ -236,7 +239,7 @@ fn failed_run(
         .iter()
         .rev()
         .flat_map(|run| run.tasks.iter().rev());
-    let mut ends = tasks.filter_map(|task| shown.compute.task(*task)?.end.as_ref());
+    let mut ends = tasks.filter_map(|task| hosting.compute.task(*task)?.end.as_ref());
     let failure = ends.find_map(|(at, end)| {
         if let TaskOutcome::Failed(problem) = end {
             Some((*at, problem))
@@ -245,13 +248,13 @@ fn failed_run(
         }
     });
     let is_away = |host: HostId| {
-        !is_working(shown, host)
-            || shown.compute.is_away(host)
+        !is_working(hosting, host)
+            || hosting.compute.is_away(host)
             || cluster
                 .hosts
                 .iter()
-                .any(|seen| seen.id == host && seen.unknown_since.is_some())
-            || failure.is_some_and(|(at, _)| was_away(shown, host, at))
+                .any(|host_view| host_view.id == host && host_view.unknown_since.is_some())
+            || failure.is_some_and(|(at, _)| was_away(hosting, host, at))
     };
     // The failure was on a host that the server has left since, or at a target that was replaced.
     let is_outdated = |server: &Server| {
@@ -265,7 +268,7 @@ fn failed_run(
                 && matches!(task.end, Some((_, TaskOutcome::Failed(_))))
         };
         tasks
-            .filter_map(|id| shown.compute.task(*id))
+            .filter_map(|id| hosting.compute.task(*id))
             .find(is_failed)
             .is_some_and(|task| {
                 (server.former_place.is_some() && task.at.host != server.place.host)
@@ -273,10 +276,10 @@ fn failed_run(
             })
     };
     let is_explained = failing().all(|server| {
-        target_of(shown, plan, server).is_some_and(is_away)
-            || has_silent_site(shown, plan)
+        target_of(hosting, plan, server).is_some_and(is_away)
+            || has_silent_site(hosting, plan)
             || is_away(server.place.host)
-            || has_pool_fault(shown, &server.place)
+            || has_pool_fault(hosting, &server.place)
             || is_outdated(server)
     });
     let alert = with_error(alert, failure.map_or("", |(_, problem)| &problem.detail));
@@ -284,8 +287,8 @@ fn failed_run(
 }
 
 /// Whether an ended alert shows that a host or its engine service was down at this time.
-fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
-    let mut ended = shown
+fn was_away(hosting: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
+    let mut ended = hosting
         .views
         .mail
         .alerts
@@ -301,53 +304,53 @@ fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
     })
 }
 
-fn of_server(shown: Hosting<'_>, server: &Server, findings: &mut Findings) {
-    let about = AlertTarget::server(server);
+fn of_server(hosting: Hosting<'_>, server: &Server, findings: &mut Findings) {
+    let target = AlertTarget::server(server);
     let name = &server.profile.name;
     let remedy = format!("`palisade server show {name}` lists its jobs, replicas and backups");
-    let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
+    let alert = |kind, trouble: &str| target.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {
         plan.failing.contains(&server.id)
-            || has_silent_site(shown, plan)
-            || target_of(shown, plan, server).is_some_and(|host| !is_working(shown, host))
+            || has_silent_site(hosting, plan)
+            || target_of(hosting, plan, server).is_some_and(|host| !is_working(hosting, host))
     };
-    let is_explained = !is_working(shown, server.place.host)
-        || awaits_copy_after_takeover(shown, server)
-        || shown
+    let is_explained = !is_working(hosting, server.place.host)
+        || awaits_copy_after_takeover(hosting, server)
+        || hosting
             .compute
             .plans_of(server)
-            .filter(|plan| shown.compute.copies(plan, server))
+            .filter(|plan| hosting.compute.copies(plan, server))
             .any(is_hindered);
-    let gap = shown.compute.protection_gap(server);
-    if let Some(failed @ ProtectionGap::RestoreTestFailed(..)) =
-        shown.compute.failed_restore_test(server)
+    let gap = hosting.compute.protection_gap(server);
+    if let Some(test_gap @ ProtectionGap::RestoreTestFailed(..)) =
+        hosting.compute.failed_restore_test(server)
     {
         findings
             .found
-            .push(alert(AlertKind::CheckFailed, &shown.gap_text(&failed)));
+            .push(alert(AlertKind::CheckFailed, &hosting.gap_text(&test_gap)));
     }
     match gap {
         Some(ProtectionGap::RestoreTestFailed(..)) => {}
         Some(gap) => findings.add(
-            alert(AlertKind::NoCopy, &shown.gap_text(&gap)),
+            alert(AlertKind::NoCopy, &hosting.gap_text(&gap)),
             is_explained,
         ),
-        None if has_never_been_copied(shown, server) => {
+        None if has_never_been_copied(hosting, server) => {
             let trouble =
                 "it has no replica or backup; add it to a job, or set --exclude-from-backup always";
             findings.add(alert(AlertKind::NoCopy, trouble), is_explained);
         }
         None => {}
     }
-    if shown.has_late_recovery_point(server) {
+    if hosting.has_late_recovery_point(server) {
         findings.add(
             alert(AlertKind::LateCopy, "its newest recovery point is too old"),
             is_explained,
         );
-    } else if let Some(site) = site_with_late_copy(shown, server) {
+    } else if let Some(site) = site_with_late_copy(hosting, server) {
         let trouble = format!("its newest recovery point at the site {site} is too old");
         findings.add(alert(AlertKind::LateCopy, &trouble), is_explained);
-    } else if shown.has_late_backup(server) {
+    } else if hosting.has_late_backup(server) {
         findings.add(
             alert(AlertKind::LateCopy, "its newest backup is too old"),
             is_explained,
@@ -355,7 +358,7 @@ fn of_server(shown: Hosting<'_>, server: &Server, findings: &mut Findings) {
     }
 }
 
-fn has_never_been_copied(shown: Hosting<'_>, server: &Server) -> bool {
+fn has_never_been_copied(hosting: Hosting<'_>, server: &Server) -> bool {
     let is_copy = |point: &RecoveryPoint| {
         matches!(
             point.purpose,
@@ -365,21 +368,21 @@ fn has_never_been_copied(shown: Hosting<'_>, server: &Server) -> bool {
         )
     };
     server.profile.exclusion != BackupExclusion::Always
-        && shown.now.since(server.created_at) > TIME_FOR_A_FIRST_COPY
-        && !shown.compute.points_of(server.id).iter().any(is_copy)
+        && hosting.now.since(server.created_at) > TIME_FOR_A_FIRST_COPY
+        && !hosting.compute.points_of(server.id).iter().any(is_copy)
 }
 
-fn site_with_late_copy<'a>(shown: Hosting<'a>, server: &Server) -> Option<&'a String> {
-    shown
+fn site_with_late_copy<'a>(hosting: Hosting<'a>, server: &Server) -> Option<&'a String> {
+    hosting
         .compute
         .plans_of(server)
-        .filter(|plan| shown.compute.copies(plan, server))
+        .filter(|plan| hosting.compute.copies(plan, server))
         .find_map(|plan| {
             let site = site_of(plan)?;
-            shown
+            hosting
                 .is_late(
-                    shown.compute.last_sent_to(site, server.id)?,
-                    plan.goal(server, shown.now),
+                    hosting.compute.last_sent_to(site, server.id)?,
+                    plan.goal(server, hosting.now),
                 )
                 .then_some(site)
         })

@@ -95,9 +95,9 @@ impl DirectAlerts {
 
     /// Begins and ends alerts, and queues their messages.
     pub fn update(&mut self, findings: &DirectFindings, now: Timestamp) {
-        let before = std::mem::take(&mut self.found);
+        let previous = std::mem::take(&mut self.found);
         for alert in &findings.found {
-            let since = before.get(&alert.id).copied().unwrap_or(now);
+            let since = previous.get(&alert.id).copied().unwrap_or(now);
             self.found.insert(alert.id.clone(), since);
             let standby = if findings.is_sender {
                 Duration::ZERO
@@ -110,7 +110,7 @@ impl DirectAlerts {
                 && !findings.addressees.is_empty()
                 && !self.outbox.open.contains_key(&alert.id)
             {
-                let to = if findings.is_sender {
+                let addressees = if findings.is_sender {
                     findings.addressees.clone()
                 } else {
                     Vec::new()
@@ -119,33 +119,35 @@ impl DirectAlerts {
                     since,
                     ..alert.clone()
                 };
-                self.outbox.queue(&alert, &to, false, now);
-                self.outbox.open.insert(alert.id.clone(), (alert, to));
+                self.outbox.queue(&alert, &addressees, false, now);
+                self.outbox
+                    .open
+                    .insert(alert.id.clone(), (alert, addressees));
             }
         }
         self.outbox
             .ended
             .retain(|(_, at)| now.since(*at) < FLAPPING.1);
-        let before = std::mem::take(&mut self.gone);
+        let previous = std::mem::take(&mut self.gone);
         let is_gone = |id: &&String| !self.found.contains_key(*id);
         for id in Vec::from_iter(self.outbox.open.keys().filter(is_gone).cloned()) {
-            let since = before.get(&id).copied().unwrap_or(now);
-            let ends = self
+            let since = previous.get(&id).copied().unwrap_or(now);
+            let recent_ends = self
                 .outbox
                 .ended
                 .iter()
                 .filter(|(ended, _)| *ended == id)
                 .count();
             if now.since(since)
-                < if FLAPPING.0 <= ends {
+                < if FLAPPING.0 <= recent_ends {
                     CALM_AFTER_FLAPPING
                 } else {
                     CALM
                 }
             {
                 self.gone.insert(id, since);
-            } else if let Some((alert, to)) = self.outbox.open.remove(&id) {
-                self.outbox.queue(&alert, &to, true, now);
+            } else if let Some((alert, addressees)) = self.outbox.open.remove(&id) {
+                self.outbox.queue(&alert, &addressees, true, now);
                 self.outbox.ended.push((id, now));
             }
         }
@@ -182,12 +184,12 @@ impl DirectAlerts {
     /// Records the result of an attempt for the messages that [`Self::next`] has returned.
     pub fn record(
         &mut self,
-        tried: &[DirectMessage],
+        attempted: &[DirectMessage],
         failure: Option<FailureScope>,
         now: Timestamp,
     ) {
         self.outbox.waiting.retain_mut(|message| {
-            if !tried.contains(message) {
+            if !attempted.contains(message) {
                 return true;
             }
             let delay = Duration::from_secs(2_u64.saturating_pow(message.attempts));
@@ -262,20 +264,20 @@ mod tests {
         /// Returns the attempts: `+` for each beginning in a mail, and `-` for each end.
         fn run(&mut self, found: &[Alert], seconds: u64) -> Vec<String> {
             self.findings.found = found.to_vec();
-            let look = |_| {
+            let poll = |_| {
                 self.seconds += 1;
                 let now = Timestamp::from_seconds(self.seconds);
                 self.alerts.update(&self.findings, now);
-                let tried = self.alerts.next(Channel::Mail, now);
-                self.alerts.record(&tried, self.failure, now);
+                let attempted = self.alerts.next(Channel::Mail, now);
+                self.alerts.record(&attempted, self.failure, now);
                 String::from_iter(
-                    tried
+                    attempted
                         .iter()
                         .map(|message| if message.is_end { '-' } else { '+' }),
                 )
             };
             (0..seconds)
-                .map(look)
+                .map(poll)
                 .filter(|mail| !mail.is_empty())
                 .collect()
         }
@@ -347,18 +349,20 @@ mod tests {
 
     #[test]
     fn the_webhook_gets_the_pause_that_it_asks_for_up_to_an_hour_and_mail_goes_on() {
-        for (asked, waited) in [(600, 600), (86_400, 3_600)] {
+        for (asked_seconds, waited_seconds) in [(600, 600), (86_400, 3_600)] {
             let mut host = Host::new();
             host.findings.addressees.push(None);
-            host.alerts
-                .defer_webhook(Duration::from_secs(asked), Timestamp::from_seconds(1));
+            host.alerts.defer_webhook(
+                Duration::from_secs(asked_seconds),
+                Timestamp::from_seconds(1),
+            );
             assert_eq!(host.run(&no_leader(), 100), ["+"]);
             let due = |seconds| {
                 host.alerts
                     .next(Channel::Webhook, Timestamp::from_seconds(seconds))
                     .len()
             };
-            assert_eq!([due(waited), due(waited + 1)], [0, 1]);
+            assert_eq!([due(waited_seconds), due(waited_seconds + 1)], [0, 1]);
         }
     }
 }

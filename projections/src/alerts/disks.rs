@@ -15,7 +15,7 @@ const KINDS: [AlertKind; 5] = [
 ];
 
 pub(super) fn find(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     place: &PoolRef,
     liveness: &PoolLiveness,
     findings: &mut Findings,
@@ -24,30 +24,31 @@ pub(super) fn find(
         liveness
             .flaws
             .iter()
-            .map(|flaw| of_flaw(shown, place, flaw)),
+            .map(|flaw| of_flaw(hosting, place, flaw)),
     );
-    let about = AlertTarget::pool(place.host, &place.pool);
+    let target = AlertTarget::pool(place.host, &place.pool);
     match liveness.has_failing_disk {
-        None => findings.undecided.extend(KINDS.map(|kind| about.id(kind))),
+        None => findings.undecided.extend(KINDS.map(|kind| target.id(kind))),
         // An engine service of version 0.2.0 reports no details.
         Some(true) if liveness.flaws.is_empty() => {
-            let host = shown.host_name(place.host);
+            let host = hosting.host_name(place.host);
             let pool = &place.pool;
             let text = format!("{host}: a disk of the pool {pool} is missing or has errors");
             let remedy = "`systemctl restart palisade-engines` there lets this alert name it";
             findings
                 .found
-                .push(about.alert(AlertKind::PoolDiskFailing, &text, remedy));
+                .push(target.alert(AlertKind::PoolDiskFailing, &text, remedy));
         }
         Some(_) => {}
     }
 }
 
-fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
-    let about = AlertTarget::pool(*host, pool);
-    let host = shown.host_name(*host);
-    let alert =
-        |kind, text: String, remedy: String| about.alert(kind, &format!("{host}: {text}"), &remedy);
+fn of_flaw(hosting: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
+    let target = AlertTarget::pool(*host, pool);
+    let host = hosting.host_name(*host);
+    let alert = |kind, text: String, remedy: String| {
+        target.alert(kind, &format!("{host}: {text}"), &remedy)
+    };
     let scrub = format!("`palisade storage scrub {pool} --host {host}`");
     let replace =
         |disk: &str| format!("run `palisade storage replace {pool} {disk} NEW-DISK --host {host}`");
@@ -91,12 +92,12 @@ fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw
             error,
         ),
         PoolFlaw::Damaged(files) => {
-            let named = |DamagedFile {
-                             server,
-                             path,
-                             is_copy,
-                         }: &DamagedFile| {
-                let owner = shown
+            let describe_file = |DamagedFile {
+                                     server,
+                                     path,
+                                     is_copy,
+                                 }: &DamagedFile| {
+                let owner = hosting
                     .compute
                     .server(*server)
                     .map_or("an image or a removed server", |server| {
@@ -107,21 +108,21 @@ fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw
                     if *is_copy { "a snapshot of " } else { "" }
                 )
             };
-            let list = Some(Vec::from_iter(files.iter().map(named)).join(", "))
+            let list = Some(Vec::from_iter(files.iter().map(describe_file)).join(", "))
                 .filter(|list| !list.is_empty());
             let list = list
                 .unwrap_or_else(|| "a part of an older snapshot, or of its metadata".to_owned());
             let remedy = format!(
                 "restore the files from a backup or a replica, remove the snapshots that have them, and run {scrub}"
             );
-            let found = alert(
+            let damage_alert = alert(
                 AlertKind::PoolDamaged,
                 format!("the pool {pool} cannot read {list}"),
                 remedy,
             );
             with_servers(
-                found,
-                shown
+                damage_alert,
+                hosting
                     .compute
                     .servers()
                     .filter(|server| files.iter().any(|file| file.server == server.id)),

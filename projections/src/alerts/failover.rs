@@ -25,41 +25,43 @@ const MAX_REASON_CHARACTERS: usize = 250;
 /// Adds each server's failover outcome, and the commands that an administrator needs, to the alert
 /// about a host that is down. The servers have been off the network since `since`.
 pub(super) fn with_outcomes(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     mut alert: Alert,
     host: HostId,
     since: Timestamp,
 ) -> Alert {
-    let here = shown
+    let running_servers = hosting
         .compute
         .servers_by_priority(host)
         .into_iter()
         .filter(|server| server.is_on);
-    let all = Vec::from_iter(
-        here.chain(taken_over(shown, &alert, host))
+    let servers = Vec::from_iter(
+        running_servers
+            .chain(taken_over(hosting, &alert, host))
             .take(Alert::MAX_SERVERS),
     );
     let mut outcomes: BTreeMap<(FailoverOutcome, bool), Vec<String>> = BTreeMap::new();
     let mut needs_force = false;
     let mut may_need_person = false;
-    for server in &all {
-        let (outcome, point) = outcome_of(shown, server, host);
-        let since = shown.compute.unanswered_since(server.id).unwrap_or(since);
+    for server in &servers {
+        let (outcome, point) = outcome_of(hosting, server, host);
+        let since = hosting.compute.unanswered_since(server.id).unwrap_or(since);
         let age = point.map(|point| format_seconds(since.since(point.taken_at).as_secs()));
         let age = age
             .map(|age| format!(" (recovery point {age} old)"))
             .unwrap_or_default();
-        let answers =
-            outcome == FailoverOutcome::StaysPluggedIn && shown.compute.is_answering(server.id);
+        let is_answering =
+            outcome == FailoverOutcome::StaysPluggedIn && hosting.compute.is_answering(server.id);
         may_need_person |=
-            outcome == FailoverOutcome::Unknown && shown.compute.best_recovery(server).is_some();
+            outcome == FailoverOutcome::Unknown && hosting.compute.best_recovery(server).is_some();
         outcomes
-            .entry((outcome, answers))
+            .entry((outcome, is_answering))
             .or_default()
             .push(format!("{}{age}", server.profile.name));
-        needs_force |= outcome == FailoverOutcome::NeedsPerson && !shown.compute.has_lease(server);
+        needs_force |=
+            outcome == FailoverOutcome::NeedsPerson && !hosting.compute.has_lease(server);
     }
-    let name = shown.host_name(host);
+    let name = hosting.host_name(host);
     if outcomes.contains_key(&(FailoverOutcome::NeedsPerson, false)) {
         alert.remedy += &format!("; {}", takeover_remedy(&name, needs_force));
     } else if may_need_person {
@@ -71,10 +73,10 @@ pub(super) fn with_outcomes(
     if outcomes.contains_key(&(FailoverOutcome::NoPoint, false)) {
         alert.remedy += "; if it stays away, switch it off, and delete and restore the servers without a recovery point";
     }
-    if shown
+    if hosting
         .compute
         .abandoned_on(host)
-        .any(|(id, _)| shown.compute.server(id).is_none())
+        .any(|(id, _)| hosting.compute.server(id).is_none())
     {
         alert.remedy +=
             "; deleted servers may still run there, so switch it off or connect it again";
@@ -87,21 +89,28 @@ pub(super) fn with_outcomes(
             "; once it works again, `palisade server failback --all-of {name}` brings its servers back"
         );
     }
-    let groups = Vec::from_iter(outcomes.into_iter().map(|((outcome, answers), names)| {
-        let words = outcome_text(shown, outcome, answers, names.len());
-        (names, format!(" {words}"))
-    }));
-    with_servers(with_error(alert, &groups_text(&groups)), all.into_iter())
+    let groups = Vec::from_iter(
+        outcomes
+            .into_iter()
+            .map(|((outcome, is_answering), names)| {
+                let description = outcome_text(hosting, outcome, is_answering, names.len());
+                (names, format!(" {description}"))
+            }),
+    );
+    with_servers(
+        with_error(alert, &groups_text(&groups)),
+        servers.into_iter(),
+    )
 }
 
 /// The servers that have been taken over since a host went down. The recorded alert remembers them
 /// for longer than the state keeps their tasks.
 pub(super) fn taken_over<'a>(
-    shown: Hosting<'a>,
+    hosting: Hosting<'a>,
     alert: &Alert,
     host: HostId,
 ) -> impl Iterator<Item = &'a Server> + use<'a> {
-    let since = shown.compute.down_since(host).unwrap_or(alert.since);
+    let since = hosting.compute.down_since(host).unwrap_or(alert.since);
     let is_recent = |task: &&Task| task.end.as_ref().is_none_or(|(at, _)| since <= *at);
     let is_takeover = |task: &&Task| {
         matches!(
@@ -109,14 +118,14 @@ pub(super) fn taken_over<'a>(
             (TaskKind::Takeover { .. }, Some((_, TaskOutcome::Completed)))
         )
     };
-    let recorded = shown
+    let recorded = hosting
         .views
         .mail
         .alerts
         .get(&alert.id)
         .into_iter()
         .flat_map(|open| &open.alert.servers);
-    let ids = shown
+    let ids = hosting
         .compute
         .tasks()
         .take_while(is_recent)
@@ -125,18 +134,18 @@ pub(super) fn taken_over<'a>(
         .chain(recorded.map(|server| server.id));
     BTreeSet::from_iter(ids)
         .into_iter()
-        .filter_map(move |id| shown.compute.server(id))
+        .filter_map(move |id| hosting.compute.server(id))
         .filter(move |server| has_left(server, host))
 }
 
 fn outcome_text(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     outcome: FailoverOutcome,
-    answers: bool,
-    servers: usize,
+    is_answering: bool,
+    server_count: usize,
 ) -> String {
-    let verb = |one, many| if servers == 1 { one } else { many };
-    let name = |host| shown.host_name(host);
+    let verb = |singular, plural| if server_count == 1 { singular } else { plural };
+    let name = |host| hosting.host_name(host);
     match outcome {
         FailoverOutcome::FailsOver(to) => format!(
             "{} over to {} automatically",
@@ -154,7 +163,7 @@ fn outcome_text(
             "may still run, and {} not been probed yet",
             verb("has", "have")
         ),
-        FailoverOutcome::StaysPluggedIn if answers => {
+        FailoverOutcome::StaysPluggedIn if is_answering => {
             verb("answers and runs on", "answer and run on").to_owned()
         }
         FailoverOutcome::StaysPluggedIn => format!("{} not self-fenced", verb("is", "are")),
@@ -173,21 +182,22 @@ fn takeover_remedy(host: &str, needs_force: bool) -> String {
 
 /// Joins groups of servers, each followed by its description. Names as many servers as fit.
 fn groups_text(groups: &[(Vec<String>, String)]) -> String {
-    let naming = |most: usize| {
-        let group = |(names, words): &(Vec<String>, String)| {
-            let named = Vec::from_iter(names.iter().take(most).map(String::as_str)).join(", ");
-            match names.len().saturating_sub(most) {
-                0 => format!("{named}{words}"),
-                more => format!("{named} and {more} more{words}"),
+    let text_with_limit = |max_names: usize| {
+        let group = |(names, description): &(Vec<String>, String)| {
+            let listed_names =
+                Vec::from_iter(names.iter().take(max_names).map(String::as_str)).join(", ");
+            match names.len().saturating_sub(max_names) {
+                0 => format!("{listed_names}{description}"),
+                unlisted => format!("{listed_names} and {unlisted} more{description}"),
             }
         };
         Vec::from_iter(groups.iter().map(group)).join("; ")
     };
     let fitting = (2..=MAX_NAMED)
         .rev()
-        .map(naming)
+        .map(text_with_limit)
         .find(|text| text.chars().count() <= MAX_CHARACTERS);
-    fitting.unwrap_or_else(|| naming(1))
+    fitting.unwrap_or_else(|| text_with_limit(1))
 }
 
 /// An alert with the reason for each of its servers. Servers with the same reason share it.
@@ -210,52 +220,56 @@ fn with_reasons(alert: Alert, servers: &[(&Server, String)]) -> Alert {
     )
 }
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    for host in shown.compute.engine_hosts() {
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    for host in hosting.compute.engine_hosts() {
         findings.found.extend(
-            held(shown, host)
+            held(hosting, host)
                 .into_iter()
-                .chain(stuck_drain(shown, host)),
+                .chain(stuck_drain(hosting, host)),
         );
     }
 }
 
 /// The alert about held failovers. It becomes due together with the alert about the host, so that
 /// both share a mail.
-fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
-    let is_down = shown.compute.down_since(host).is_some();
-    let patience = match shown.is_active(host) {
-        true if shown.compute.capabilities_of(host).is_err() => AlertKind::EnginesDown.patience(),
+fn held(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
+    let is_down = hosting.compute.down_since(host).is_some();
+    let patience = match hosting.is_active(host) {
+        true if hosting.compute.capabilities_of(host).is_err() => AlertKind::EnginesDown.patience(),
         true if !is_down => Some(FAULT_SETTLES),
         true | false => None,
     };
-    if !(is_down || shown.compute.faults_of(host).next().is_some()) {
+    if !(is_down || hosting.compute.faults_of(host).next().is_some()) {
         return None;
     }
-    let has_long_lease = shown
+    let has_long_lease = hosting
         .long_lease_until(host)
-        .is_some_and(|until| shown.now < until);
-    let is_out = |server: &&Server| !has_long_lease || shown.has_fallen_silent(server);
+        .is_some_and(|until| hosting.now < until);
+    let is_out = |server: &&Server| !has_long_lease || hosting.has_fallen_silent(server);
     let has_lasted = |server: &&Server| {
-        shown
+        hosting
             .compute
             .outage_of(server)
-            .is_some_and(|(_, since)| patience <= Some(shown.now.since(since)))
+            .is_some_and(|(_, since)| patience <= Some(hosting.now.since(since)))
     };
-    let servers = shown
+    let servers = hosting
         .compute
         .servers_by_priority(host)
         .into_iter()
         .filter(is_out)
         .filter(has_lasted);
-    let holds = servers
-        .filter_map(|server| Some((server, shown.compute.failover_of(server, shown.now)?.err()?)));
+    let holds = servers.filter_map(|server| {
+        Some((
+            server,
+            hosting.compute.failover_of(server, hosting.now)?.err()?,
+        ))
+    });
     // A server without a lease runs on if only Palisade or its engine service has stopped.
-    let has_stopped = shown.long_lease_until(host).is_some() || shown.is_active(host);
+    let has_stopped = hosting.long_lease_until(host).is_some() || hosting.is_active(host);
     let holds =
         Vec::from_iter(holds.filter(|(_, hold)| !has_stopped || *hold != FailoverHold::NoLease));
     holds.first()?;
-    let name = shown.host_name(host);
+    let name = hosting.host_name(host);
     let needs_force = holds.iter().any(|(_, hold)| *hold == FailoverHold::NoLease);
     let remedy = format!(
         "find out whether {name} comes back soon; if not, {}",
@@ -265,7 +279,7 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let reasons = Vec::from_iter(
         holds
             .iter()
-            .map(|(server, hold)| (*server, shown.hold_text(server, *hold))),
+            .map(|(server, hold)| (*server, hosting.hold_text(server, *hold))),
     );
     Some(with_reasons(
         AlertTarget::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy),
@@ -275,34 +289,34 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
 
 /// The alert about a drained host that phones still need to reach servers that have left it. A
 /// server whose hook is still running does not count, since it needs no manual action yet.
-fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
-    let mut all = shown.compute.dependents_of(host);
-    all.retain(|(.., why)| *why != Dependence::HookPending);
-    let (_, remedy) = all
-        .first()
-        .map(|(server, address, why)| shown.dependence_text(host, server, *address, *why))?;
+fn depended_on(hosting: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
+    let mut dependents = hosting.compute.dependents_of(host);
+    dependents.retain(|(.., dependence)| *dependence != Dependence::HookPending);
+    let (_, remedy) = dependents.first().map(|(server, address, dependence)| {
+        hosting.dependence_text(host, server, *address, *dependence)
+    })?;
     let text = format!("phones still need {name} to reach servers that have left it");
     let alert = AlertTarget::host(host, name).alert(AlertKind::DrainStuck, &text, &remedy);
     Some(with_servers(
         alert,
-        all.into_iter().map(|(server, ..)| server),
+        dependents.into_iter().map(|(server, ..)| server),
     ))
 }
 
 /// The alert about a drain that cannot finish. A drained host that is down has its own alert
 /// instead, since none of its servers can move.
-fn stuck_drain(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
-    shown
+fn stuck_drain(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
+    hosting
         .compute
         .drain_of(host)
-        .filter(|drain| drain.is_draining && !shown.compute.is_away(host))?;
-    let progress = shown.compute.drain_progress(host).into_iter();
+        .filter(|drain| drain.is_draining && !hosting.compute.is_away(host))?;
+    let progress = hosting.compute.drain_progress(host).into_iter();
     let stuck = Vec::from_iter(
-        progress.filter_map(|(server, state)| Some((server, shown.drain_problem(host, state)?))),
+        progress.filter_map(|(server, state)| Some((server, hosting.drain_problem(host, state)?))),
     );
-    let name = shown.host_name(host);
+    let name = hosting.host_name(host);
     if stuck.is_empty() {
-        return depended_on(shown, host, &name);
+        return depended_on(hosting, host, &name);
     }
     let remedy = format!(
         "make room on another host; `palisade host drain {name}` repeats failed moves, and \

@@ -7,73 +7,80 @@ use super::failover::{taken_over, with_outcomes};
 use super::{AlertKind, AlertTarget, Findings, with_servers};
 use crate::read::Hosting;
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    for host in shown
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    for host in hosting
         .compute
         .engine_hosts()
-        .filter(|host| shown.compute.faults_of(*host).next().is_some())
+        .filter(|host| hosting.compute.faults_of(*host).next().is_some())
     {
-        let about = AlertTarget::host(host, &shown.host_name(host));
-        if !shown.is_active(host) || shown.compute.capabilities_of(host).is_err() {
+        let target = AlertTarget::host(host, &hosting.host_name(host));
+        if !hosting.is_active(host) || hosting.compute.capabilities_of(host).is_err() {
             // The alert about the host or its engine service covers a stall.
-            findings.undecided.insert(about.id(AlertKind::HostStalled));
+            findings.undecided.insert(target.id(AlertKind::HostStalled));
         } else {
-            findings.found.extend(stalled(shown, &about, host));
+            findings.found.extend(stalled(hosting, &target, host));
         }
-        findings.found.extend(uplinks(shown, &about, host));
+        findings.found.extend(uplinks(hosting, &target, host));
     }
 }
 
-fn stalled(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
-    let since = shown.compute.fault_since(host, &HostFault::Stalled)?;
+fn stalled(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+    let since = hosting.compute.fault_since(host, &HostFault::Stalled)?;
     let text = format!(
         "{} has stalled; it answers, but cannot write its log or renew its leases",
-        about.name()
+        target.name()
     );
     let remedy = "look at the disk of its data directory, with `dmesg` there";
     let alert = Alert {
         since,
-        ..about.alert(AlertKind::HostStalled, &text, remedy)
+        ..target.alert(AlertKind::HostStalled, &text, remedy)
     };
-    Some(if shown.compute.has_leases(host) {
-        with_outcomes(shown, alert, host, since)
+    Some(if hosting.compute.has_leases(host) {
+        with_outcomes(hosting, alert, host, since)
     } else {
         alert
     })
 }
 
-fn uplinks(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
-    let lost = shown.compute.faults_of(host).filter_map(|(fault, since)| {
-        if let HostFault::Uplink(name) = fault {
-            Some((shown.compute.network(name)?, since))
-        } else {
-            None
-        }
-    });
-    let lost = Vec::from_iter(lost);
-    let (network, since) = *lost.iter().min_by_key(|(_, since)| *since)?;
-    let more = if lost.len() == 1 { "" } else { ", and others" };
+fn uplinks(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+    let lost_networks = hosting
+        .compute
+        .faults_of(host)
+        .filter_map(|(fault, since)| {
+            if let HostFault::Uplink(name) = fault {
+                Some((hosting.compute.network(name)?, since))
+            } else {
+                None
+            }
+        });
+    let lost_networks = Vec::from_iter(lost_networks);
+    let (network, since) = *lost_networks.iter().min_by_key(|(_, since)| *since)?;
+    let others_suffix = if lost_networks.len() == 1 {
+        ""
+    } else {
+        ", and others"
+    };
     let text = format!(
-        "{} does not reach the network {}{more}",
-        about.name(),
+        "{} does not reach the network {}{others_suffix}",
+        target.name(),
         network.name
     );
     let remedy = format!(
         "{}; `palisade server move NAME --to HOST` moves a server without loss",
-        shown.compute.uplink_advice(host, network)
+        hosting.compute.uplink_advice(host, network)
     );
     let alert = Alert {
         since,
-        ..about.alert(AlertKind::UplinkDown, &text, &remedy)
+        ..target.alert(AlertKind::UplinkDown, &text, &remedy)
     };
-    let here = shown.compute.servers_by_priority(host).into_iter();
-    let cut_off = here.filter(|server| {
+    let host_servers = hosting.compute.servers_by_priority(host).into_iter();
+    let cut_off = host_servers.filter(|server| {
         server.is_on
-            && shown
+            && hosting
                 .compute
                 .lost_uplink(host, &server.profile.nics)
                 .is_some()
     });
-    let left = taken_over(shown, &alert, host);
-    Some(with_servers(alert, cut_off.chain(left)))
+    let taken_over_servers = taken_over(hosting, &alert, host);
+    Some(with_servers(alert, cut_off.chain(taken_over_servers)))
 }

@@ -7,8 +7,8 @@ use super::{AlertKind, AlertTarget, Findings};
 use crate::decide::{FenceGap, Server};
 use crate::read::Hosting;
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let compute = shown.compute;
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    let compute = hosting.compute;
     let misses_a_peer = |network: &ServerNetwork| {
         let mut paths = compute
             .engine_hosts()
@@ -16,18 +16,18 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         paths.any(|path| path.peers.iter().any(|(_, is_heard)| !is_heard))
     };
     if compute.networks().any(misses_a_peer) {
-        let present = compute
+        let present_hosts = compute
             .engine_hosts()
             .filter(|host| !compute.is_away(*host));
         findings
             .found
-            .extend(present.filter_map(|host| unheard(shown, host)));
+            .extend(present_hosts.filter_map(|host| unheard(hosting, host)));
     }
 }
 
 /// The alert names no server, since all of them still work and no customer can fix the problem.
-fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
-    let compute = shown.compute;
+fn unheard(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
+    let compute = hosting.compute;
     let failed_test = |server: &Server| {
         let FenceGap::Unheard(standby) = compute.fence_gap(server)? else {
             return None;
@@ -39,7 +39,7 @@ fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
         .servers_by_priority(host)
         .into_iter()
         .find_map(failed_test)?;
-    let name = shown.host_name(host);
+    let name = hosting.host_name(host);
     let ServerNetwork {
         name: network,
         bridge,
@@ -48,7 +48,7 @@ fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let text = format!(
         "{name} and {} do not receive each other's broadcasts on the network {network}; its gateway does not fence the \
          servers that they share, so these leave the network when {name} loses the majority and its standbys",
-        shown.host_name(standby)
+        hosting.host_name(standby)
     );
     let remedy = format!(
         "let the switch pass broadcasts between their bridges {bridge}, without port isolation; \

@@ -36,34 +36,34 @@ pub fn is_fraud_source(
     system: &[IpAddr],
     now: Timestamp,
 ) -> bool {
-    recent(views, now).any(|(_, noted)| noted.source == source && system.contains(&noted.victim))
+    recent(views, now).any(|(_, note)| note.source == source && system.contains(&note.victim))
 }
 
 /// A sentence on the origin of the calls, to append to an open alert about toll fraud.
-pub fn origin_of_fraud(shown: Hosting<'_>, alert: &Alert) -> Option<String> {
+pub fn origin_of_fraud(hosting: Hosting<'_>, alert: &Alert) -> Option<String> {
     (AlertKind::of(alert) == Some(AlertKind::TollFraud)).then_some(())?;
-    let is_its = |(at, noted): &(_, &NoteObserved)| {
-        subject(shown, *at, noted).0.id(AlertKind::TollFraud) == alert.id
+    let is_about_alert = |(at, note): &(_, &NoteObserved)| {
+        subject(hosting, *at, note).0.id(AlertKind::TollFraud) == alert.id
     };
-    recent(shown.views, shown.now)
-        .find(is_its)
-        .map(|(_, noted)| format!("; begun by {}", fraud_origin(noted)))
+    recent(hosting.views, hosting.now)
+        .find(is_about_alert)
+        .map(|(_, note)| format!("; begun by {}", fraud_origin(note)))
 }
 
 fn subject<'a>(
-    shown: Hosting<'a>,
+    hosting: Hosting<'a>,
     at: Timestamp,
-    noted: &NoteObserved,
+    note: &NoteObserved,
 ) -> (AlertTarget, Option<&'a Server>) {
-    let victim = noted.victim;
-    let address = noted.victim.to_string();
+    let victim = note.victim;
+    let address = note.victim.to_string();
     // A later holder of the address has nothing to do with these calls.
-    let was_held = shown
+    let has_same_holder = hosting
         .compute
         .holder_of_address(victim)
         .is_none_or(|(_, since)| since <= at);
-    let name = if was_held {
-        shown
+    let name = if has_same_holder {
+        hosting
             .views
             .endpoints
             .of(victim)
@@ -78,62 +78,62 @@ fn subject<'a>(
             name.as_ref().unwrap_or(&address),
         )
     };
-    let server = if was_held {
-        shown.compute.sender_of(victim)
+    let server = if has_same_holder {
+        hosting.compute.sender_of(victim)
     } else {
         None
     };
     (server.map_or_else(system, AlertTarget::server), server)
 }
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     let mut victims = BTreeSet::new();
     let mut alerts = BTreeMap::new();
-    let newest = recent(shown.views, shown.now).filter(|(_, noted)| victims.insert(noted.victim));
-    for (at, noted) in newest.take(MAX_SYSTEMS) {
-        let (about, server) = subject(shown, at, noted);
-        let name = about.name();
+    let newest = recent(hosting.views, hosting.now).filter(|(_, note)| victims.insert(note.victim));
+    for (at, note) in newest.take(MAX_SYSTEMS) {
+        let (target, server) = subject(hosting, at, note);
+        let name = target.name();
         let outcome = server
-            .map(|server| outcome(shown, server))
+            .map(|server| outcome(hosting, server))
             .unwrap_or_default();
-        let text = format!("{name}: {}{outcome}", fraud_calls(noted));
+        let text = format!("{name}: {}{outcome}", fraud_calls(note));
         let remedy = match server {
-            Some(server) => remedy(shown, server, name),
+            Some(server) => remedy(hosting, server, name),
             None => {
                 format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}")
             }
         };
         let alert = Alert {
             since: at,
-            ..about.alert(AlertKind::TollFraud, &text, &remedy)
+            ..target.alert(AlertKind::TollFraud, &text, &remedy)
         };
         let is_allowed =
-            server.is_some_and(|server| at <= shown.compute.toll_calls_allowed_at(server.id));
-        if !is_allowed && !shown.views.mail.alerts.is_dismissed_since(&alert.id, at) {
+            server.is_some_and(|server| at <= hosting.compute.toll_calls_allowed_at(server.id));
+        if !is_allowed && !hosting.views.mail.alerts.is_dismissed_since(&alert.id, at) {
             alerts.entry(alert.id.clone()).or_insert(alert);
         }
     }
-    for server in shown.compute.servers().filter(|server| server.is_on) {
-        let is_told =
+    for server in hosting.compute.servers().filter(|server| server.is_on) {
+        let has_fraud_alert =
             |_: &Alert| alerts.contains_key(&AlertTarget::server(server).id(AlertKind::TollFraud));
         findings
             .found
-            .extend(calls_stopped(server).filter(|alert| !is_told(alert)));
-        findings.found.extend(numbers_unreadable(shown, server));
+            .extend(calls_stopped(server).filter(|alert| !has_fraud_alert(alert)));
+        findings.found.extend(numbers_unreadable(hosting, server));
     }
     findings.found.extend(alerts.into_values());
 }
 
 /// A sentence on which calls of a server are stopped, or why none are, to append to the alert.
-fn outcome(shown: Hosting<'_>, server: &Server) -> String {
+fn outcome(hosting: Hosting<'_>, server: &Server) -> String {
     if server.profile.is_home_only() {
         return "; it may now make only domestic calls".to_owned();
     }
     match (
         server.profile.toll_stop(),
-        shown
+        hosting
             .compute
-            .toll_gap(server, shown.views.settings.current()),
+            .toll_gap(server, hosting.views.settings.current()),
     ) {
         (Some(stop), _) => format!("; calls to {stop} are stopped"),
         (None, Some(TollGap::NoHome)) => {
@@ -144,12 +144,12 @@ fn outcome(shown: Hosting<'_>, server: &Server) -> String {
     }
 }
 
-fn remedy(shown: Hosting<'_>, server: &Server, name: &str) -> String {
+fn remedy(hosting: Hosting<'_>, server: &Server, name: &str) -> String {
     let if_legitimate = format!("if the calls are legitimate, run `palisade calls allow {name}`");
     if server.profile.is_home_only() {
         return format!("{AFTERWARDS}; only then let it call abroad again; {if_legitimate}");
     }
-    let home = if shown.compute.home_country(server).is_some() {
+    let home = if hosting.compute.home_country(server).is_some() {
         ""
     } else {
         " --home-country COUNTRY"
@@ -168,28 +168,28 @@ fn remedy(shown: Hosting<'_>, server: &Server, name: &str) -> String {
 /// must not be forgotten.
 fn calls_stopped(server: &Server) -> Option<Alert> {
     let stop = server.profile.toll_stop()?;
-    let about = AlertTarget::server(server);
-    let name = about.name();
+    let target = AlertTarget::server(server);
+    let name = target.name();
     let text =
         format!("{name}: calls to {stop} are still stopped after a burst of suspicious calls");
     let remedy = format!(
         "run `palisade calls allow {name}` if they are legitimate, or else `palisade server set {name} --trunks on` once the hole is closed"
     );
-    Some(about.alert(AlertKind::CallsStopped, &text, &remedy))
+    Some(target.alert(AlertKind::CallsStopped, &text, &remedy))
 }
 
-fn numbers_unreadable(shown: Hosting<'_>, server: &Server) -> Option<Alert> {
-    let dialling = shown
+fn numbers_unreadable(hosting: Hosting<'_>, server: &Server) -> Option<Alert> {
+    let dialling = hosting
         .compute
         .dialling(server.id)
         .filter(|dialling| dialling.is_burst)?;
-    let about = AlertTarget::server(server);
-    let name = about.name();
+    let target = AlertTarget::server(server);
+    let name = target.name();
     let text = format!(
         "{name}: the numbers of {} answered calls cannot be read, so they may be costly without being stopped",
         dialling.unreadable
     );
-    let remedy = match shown.compute.home_country(server) {
+    let remedy = match hosting.compute.home_country(server) {
         None => format!(
             "run `palisade server set {name} --home-country COUNTRY`, or `palisade calls fraud --home-country COUNTRY` for all servers"
         ),
@@ -197,5 +197,5 @@ fn numbers_unreadable(shown: Hosting<'_>, server: &Server) -> Option<Alert> {
             "look at `palisade server calls {name}`; if they are legitimate, correct its home {home}, or run `palisade server set {name} --trunk-prefix PREFIX`"
         ),
     };
-    Some(about.alert(AlertKind::NumbersUnreadable, &text, &remedy))
+    Some(target.alert(AlertKind::NumbersUnreadable, &text, &remedy))
 }

@@ -19,19 +19,19 @@ const TEST_IS_OLD_DAYS: u32 = 2;
 /// Publishers build a new country database each month.
 const COUNTRIES_ARE_OLD_DAYS: u32 = 60;
 
-pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
-    let noticed = cluster.dangers();
+pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
+    let dangers = cluster.dangers();
     for host in &cluster.hosts {
-        let about = AlertTarget::host(host.id, &host.name);
+        let target = AlertTarget::host(host.id, &host.name);
         if let Some(HostState::Inactive { last_heard }) =
-            shown.views.hosts.get(host.id).map(|row| row.state)
+            hosting.views.hosts.get(host.id).map(|row| row.state)
         {
-            findings.found.push(down(shown, host, last_heard));
+            findings.found.push(down(hosting, host, last_heard));
         }
         findings
             .found
             .extend(
-                noticed
+                dangers
                     .iter()
                     .filter(|danger| danger.host == host.id)
                     .map(|danger| {
@@ -40,7 +40,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
                         } else {
                             &danger.remedy
                         };
-                        about.alert(
+                        target.alert(
                             danger.kind,
                             &format!("{}: {}", host.name, danger.trouble),
                             remedy,
@@ -50,21 +50,21 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         let (Some(status), None) = (&host.status, host.unknown_since) else {
             findings
                 .undecided
-                .extend(undecidable_alerts(shown, host.id));
+                .extend(undecidable_alerts(hosting, host.id));
             continue;
         };
-        if shown.views.settings.current().mode == EnforcementMode::Watch {
-            findings.explained.insert(about.id(AlertKind::NotDropping));
+        if hosting.views.settings.current().mode == EnforcementMode::Watch {
+            findings.explained.insert(target.id(AlertKind::NotDropping));
         }
         let troubles = [
-            firewall(&about, status),
-            sensor(&about, status),
-            countries(&about, &status.geo, shown.now),
+            firewall(&target, status),
+            sensor(&target, status),
+            countries(&target, &status.geo, hosting.now),
         ];
-        let is_witness = shown.views.hosts.is_witness(host.id);
+        let is_witness = hosting.views.hosts.is_witness(host.id);
         // A sensor's alert about the same host has the same id, and says more.
-        let is_noticed = |alert: &Alert| {
-            noticed
+        let has_sensor_alert = |alert: &Alert| {
+            dangers
                 .iter()
                 .any(|danger| danger.host == host.id && AlertKind::of(alert) == Some(danger.kind))
         };
@@ -73,20 +73,20 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         }
         findings
             .found
-            .extend(tests(&about, host, shown.now).filter(|alert| !is_noticed(alert)));
-        findings.found.extend(engines(shown, &about, host.id));
-        disk(&about, status, findings);
+            .extend(tests(&target, host, hosting.now).filter(|alert| !has_sensor_alert(alert)));
+        findings.found.extend(engines(hosting, &target, host.id));
+        disk(&target, status, findings);
     }
 }
 
 /// Alerts about the hosts that do not answer this one, but that the log still lists as active.
 pub(super) fn unheard<'a>(
-    shown: Hosting<'a>,
+    hosting: Hosting<'a>,
     cluster: &'a ClusterView,
 ) -> impl Iterator<Item = Alert> {
     let is_unrecorded = move |host: &&HostView| {
         !matches!(
-            shown.views.hosts.get(host.id).map(|row| row.state),
+            hosting.views.hosts.get(host.id).map(|row| row.state),
             Some(HostState::Inactive { .. })
         )
     };
@@ -94,12 +94,12 @@ pub(super) fn unheard<'a>(
         .hosts
         .iter()
         .filter(is_unrecorded)
-        .filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
+        .filter_map(move |host| Some(down(hosting, host, host.unknown_since?)))
 }
 
 /// The ids of the open alerts about a host that cannot be judged while the host does not answer.
-fn undecidable_alerts(shown: Hosting<'_>, host: HostId) -> impl Iterator<Item = String> {
-    let alerts = shown.views.mail.alerts.open().map(|open| &open.alert);
+fn undecidable_alerts(hosting: Hosting<'_>, host: HostId) -> impl Iterator<Item = String> {
+    let alerts = hosting.views.mail.alerts.open().map(|open| &open.alert);
     let host_alerts = alerts
         .filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
     let is_in_log = |kind| {
@@ -113,9 +113,9 @@ fn undecidable_alerts(shown: Hosting<'_>, host: HostId) -> impl Iterator<Item = 
         .map(|alert| alert.id.clone())
 }
 
-fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
+fn down(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     let name = &host.name;
-    let long_lease = shown.long_lease_until(host.id);
+    let long_lease = hosting.long_lease_until(host.id);
     let alert = |text: &str, remedy: &str| Alert {
         since,
         ..AlertTarget::host(host.id, name).alert(
@@ -125,36 +125,39 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
         )
     };
     let running = || {
-        shown
+        hosting
             .compute
             .servers()
             .filter(|server| server.is_on && server.place.host == host.id)
     };
-    let start = "run `systemctl start palisade` there";
-    let look = "check its power and its network, and `systemctl status palisade` there";
-    let alert = match (shown.compute.leases_of(host.id).policy.absence, long_lease) {
-        (None, _) => alert("", look),
+    let start_remedy = "run `systemctl start palisade` there";
+    let check_remedy = "check its power and its network, and `systemctl status palisade` there";
+    let alert = match (
+        hosting.compute.leases_of(host.id).policy.absence,
+        long_lease,
+    ) {
+        (None, _) => alert("", check_remedy),
         (Some(LeaseAbsence::ShutDown), _) => alert(", since it was shut down", "start the host"),
         (Some(LeaseAbsence::Stopped(_)), until) => {
             let text = ", since Palisade was stopped there";
-            match until.filter(|until| shown.now < *until) {
+            match until.filter(|until| hosting.now < *until) {
                 // No server is affected yet, so no customer sees this alert.
-                Some(_) if running().next().is_none() => return alert(text, start),
-                Some(until) if !running().any(|server| shown.has_fallen_silent(server)) => {
+                Some(_) if running().next().is_none() => return alert(text, start_remedy),
+                Some(until) if !running().any(|server| hosting.has_fallen_silent(server)) => {
                     let servers = Vec::from_iter(running());
                     return alert(
-                        &format!("{text}; {}", runs_on_until(shown, &servers, until)),
-                        start,
+                        &format!("{text}; {}", runs_on_until(hosting, &servers, until)),
+                        start_remedy,
                     );
                 }
-                Some(_) | None => alert(text, start),
+                Some(_) | None => alert(text, start_remedy),
             }
         }
     };
-    let long_lease = long_lease.filter(|until| *until <= shown.now);
-    match shown.compute.down_since(host.id) {
+    let long_lease = long_lease.filter(|until| *until <= hosting.now);
+    match hosting.compute.down_since(host.id) {
         Some(_) => with_outcomes(
-            shown,
+            hosting,
             alert,
             host.id,
             since.max(long_lease.unwrap_or(since)),
@@ -169,79 +172,82 @@ fn runs_on_until(
     servers: &[&Server],
     end: Timestamp,
 ) -> String {
-    let (kept, others): (Vec<&Server>, Vec<&Server>) = servers
+    let (gateway_fenced, others): (Vec<&Server>, Vec<&Server>) = servers
         .iter()
         .partition(|server| compute.is_kept_by_gateway(server));
     let until = format!(
         "until {}, when they are self-fenced and automatic failovers begin",
         moment(end)
     );
-    if kept.is_empty() {
+    if gateway_fenced.is_empty() {
         format!("its servers run on, the replicated ones {until}")
     } else if others
         .iter()
         .any(|server| compute.is_leased(server) && compute.has_lease(server))
     {
         format!("its servers run on, the replicated ones that no gateway fences {until}")
-    } else if kept.iter().all(|server| compute.is_answering(server.id)) {
+    } else if gateway_fenced
+        .iter()
+        .all(|server| compute.is_answering(server.id))
+    {
         "its servers answer and run on".to_owned()
     } else {
         "its servers run on while their gateway reaches it".to_owned()
     }
 }
 
-fn engines(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
-    let since = shown
+fn engines(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+    let since = hosting
         .compute
         .host(host)
-        .filter(|known| !known.is_answering)?
+        .filter(|engine_host| !engine_host.is_answering)?
         .failed_at;
     let is_leased = |server: &&Server| {
         server.place.host == host
             && server.is_on
-            && shown.compute.is_leased(server)
-            && shown.compute.has_lease(server)
+            && hosting.compute.is_leased(server)
+            && hosting.compute.has_lease(server)
     };
-    let (kept, unplugged): (Vec<&Server>, Vec<&Server>) =
-        (shown.compute.servers().filter(is_leased)).partition(|server| {
-            shown.compute.is_kept_by_gateway(server) || shown.compute.is_answering(server.id)
+    let (still_connected, unplugged): (Vec<&Server>, Vec<&Server>) =
+        (hosting.compute.servers().filter(is_leased)).partition(|server| {
+            hosting.compute.is_kept_by_gateway(server) || hosting.compute.is_answering(server.id)
         });
-    let text = format!("the engine service of {} does not answer", about.name());
+    let text = format!("the engine service of {} does not answer", target.name());
     let alert = |text: &str| {
-        about.alert(
+        target.alert(
             AlertKind::EnginesDown,
             text,
             "run `systemctl restart palisade-engines` there",
         )
     };
-    let alert = if shown.compute.down_since(host).is_none() {
+    let alert = if hosting.compute.down_since(host).is_none() {
         with_servers(
             alert(&text),
-            shown
+            hosting
                 .compute
                 .servers()
                 .filter(|server| server.is_on && server.place.host == host),
         )
     } else if !unplugged.is_empty() {
-        let which = if kept.is_empty() {
+        let quantifier = if still_connected.is_empty() {
             "its replicated"
         } else {
             "some of its"
         };
         with_outcomes(
-            shown,
-            alert(&format!("{text}, so {which} servers are self-fenced")),
+            hosting,
+            alert(&format!("{text}, so {quantifier} servers are self-fenced")),
             host,
             since,
         )
     } else {
-        with_outcomes(shown, alert(&text), host, since)
+        with_outcomes(hosting, alert(&text), host, since)
     };
     Some(alert).filter(|alert| !alert.servers.is_empty())
 }
 
-fn disk(about: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
-    let name = about.name();
+fn disk(target: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
+    let name = target.name();
     let remedy = "make room on the disk of its data directory, or shorten the log's retention";
     if status.disk == DiskState::Low {
         let text = format!(
@@ -249,28 +255,28 @@ fn disk(about: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
         );
         findings
             .found
-            .push(about.alert(AlertKind::HostDiskFull, &text, remedy));
+            .push(target.alert(AlertKind::HostDiskFull, &text, remedy));
         findings
             .undecided
-            .insert(about.id(AlertKind::HostDiskNearlyFull));
+            .insert(target.id(AlertKind::HostDiskNearlyFull));
     } else if status.is_disk_filling {
         let text = format!("the disk of {name} is nearly full");
         findings
             .found
-            .push(about.alert(AlertKind::HostDiskNearlyFull, &text, remedy));
+            .push(target.alert(AlertKind::HostDiskNearlyFull, &text, remedy));
     }
 }
 
-fn firewall(about: &AlertTarget, status: &HostStatus) -> Option<Alert> {
+fn firewall(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     let (kind, text) = match status.firewall.mode {
         FirewallMode::Enforcing => return None,
         FirewallMode::Failing => (
             AlertKind::FirewallFailing,
-            format!("the firewall of {} fails", about.name()),
+            format!("the firewall of {} fails", target.name()),
         ),
         FirewallMode::Off | FirewallMode::WatchOnly => (
             AlertKind::NotDropping,
-            format!("{}: nothing is dropped", about.name()),
+            format!("{}: nothing is dropped", target.name()),
         ),
     };
     let reason = &status.firewall.reason;
@@ -279,26 +285,26 @@ fn firewall(about: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     } else {
         format!("{text}: {reason}")
     };
-    Some(about.alert(kind, &text, "see `palisade doctor`"))
+    Some(target.alert(kind, &text, "see `palisade doctor`"))
 }
 
-fn sensor(about: &AlertTarget, status: &HostStatus) -> Option<Alert> {
-    let text = format!("{}: no sensor runs, so attacks are not seen", about.name());
+fn sensor(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
+    let text = format!("{}: no sensor runs, so attacks are not seen", target.name());
     let remedy = "name the devices on which SIP arrives in sensor.devices of palisade.toml, and restart the \
                   service; `palisade doctor` shows other causes";
     matches!(status.sensor.source.as_str(), "" | "off")
-        .then(|| about.alert(AlertKind::NoSensor, &text, remedy))
+        .then(|| target.alert(AlertKind::NoSensor, &text, remedy))
 }
 
-fn countries(about: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
+fn countries(target: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
     let trouble = match geo.database {
         None => "no country database".to_owned(),
         Some(_) if !geo.problem.is_empty() => geo.problem.clone(),
         Some((_, built)) if now.since(built) <= COUNTRIES_ARE_OLD_DAYS * DAY => return None,
         Some((_, built)) => format!("the country database dates from {:.10}", built.to_string()),
     };
-    let text = format!("{}: {trouble}", about.name());
-    Some(about.alert(
+    let text = format!("{}: {trouble}", target.name());
+    Some(target.alert(
         AlertKind::Countries,
         &text,
         "`palisade geo update` fetches one",
@@ -307,15 +313,15 @@ fn countries(about: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Ale
 
 /// One alert for the systems that a host does not protect, and one for the systems without a recent
 /// passed self-test.
-fn tests(about: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
+fn tests(target: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
     let mut unprotected = Vec::new();
     let mut untested = Vec::new();
     for (system, test) in &host.tests {
-        let ended = format!("the test of {system} ended as {}", test.outcome.name());
+        let result_text = format!("the test of {system} ended as {}", test.outcome.name());
         if test.outcome == TestOutcome::Unprotected {
-            unprotected.push(ended);
+            unprotected.push(result_text);
         } else if test.outcome != TestOutcome::Passed {
-            untested.push(ended);
+            untested.push(result_text);
         } else if now.since(test.at) > TEST_IS_OLD_DAYS * DAY {
             untested.push(format!(
                 "{system} was last tested on {:.10}",
@@ -331,9 +337,9 @@ fn tests(about: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<
         .into_iter()
         .filter(|(_, troubles)| !troubles.is_empty())
         .map(|(kind, troubles)| {
-            about.alert(
+            target.alert(
                 kind,
-                &format!("{}: {}", about.name(), troubles.join(", ")),
+                &format!("{}: {}", target.name(), troubles.join(", ")),
                 TEST_AGAIN,
             )
         })

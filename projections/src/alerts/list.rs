@@ -27,28 +27,28 @@ pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Fi
 fn findings_about(
     views: &ReadModels,
     cluster: &ClusterView,
-    only: Option<&[ServerId]>,
+    only_servers: Option<&[ServerId]>,
     now: Timestamp,
 ) -> Findings {
-    let shown = Hosting::new(views, now);
+    let hosting = Hosting::new(views, now);
     let mut findings = Findings::default();
     findings.found.extend(cluster::troubles(views, now));
-    hosts::find(shown, cluster, &mut findings);
-    failover::find(shown, &mut findings);
-    servers::find(shown, &mut findings);
-    remotes::find(shown, &mut findings);
-    copies::find(shown, cluster, only, &mut findings);
-    faults::find(shown, &mut findings);
-    fencing::find(shown, &mut findings);
-    fraud::find(shown, &mut findings);
-    super::returns::find(shown, &mut findings);
-    super::updates::find(shown, &mut findings);
-    super::test_calls::find(shown, &mut findings);
-    routes::find(shown, &mut findings);
-    super::reachability::find(shown, &mut findings);
-    certificates::find(shown, &mut findings);
-    if only.is_none() {
-        readiness::find(shown, cluster, &mut findings);
+    hosts::find(hosting, cluster, &mut findings);
+    failover::find(hosting, &mut findings);
+    servers::find(hosting, &mut findings);
+    remotes::find(hosting, &mut findings);
+    copies::find(hosting, cluster, only_servers, &mut findings);
+    faults::find(hosting, &mut findings);
+    fencing::find(hosting, &mut findings);
+    fraud::find(hosting, &mut findings);
+    super::returns::find(hosting, &mut findings);
+    super::updates::find(hosting, &mut findings);
+    super::test_calls::find(hosting, &mut findings);
+    routes::find(hosting, &mut findings);
+    super::reachability::find(hosting, &mut findings);
+    certificates::find(hosting, &mut findings);
+    if only_servers.is_none() {
+        readiness::find(hosting, cluster, &mut findings);
     }
     findings
 }
@@ -74,20 +74,20 @@ pub fn open(
     open_about(views, cluster, background_tasks, None, now)
 }
 
-/// The open alerts, as from [`open`]. Passing `only` is faster, but the result is then complete
-/// only for hosts, pools and the given servers.
+/// The open alerts, as from [`open`]. Passing `only_servers` is faster, but the result is then
+/// complete only for hosts, pools and the given servers.
 pub fn open_about(
     views: &ReadModels,
     cluster: &ClusterView,
     background_tasks: &[FailingBackgroundTask],
-    only: Option<&[ServerId]>,
+    only_servers: Option<&[ServerId]>,
     now: Timestamp,
 ) -> Vec<Alert> {
-    let shown = Hosting::new(views, now);
+    let hosting = Hosting::new(views, now);
     let log = &views.mail.alerts;
-    let mut alerts = findings_about(views, cluster, only, now).found;
+    let mut alerts = findings_about(views, cluster, only_servers, now).found;
     alerts.extend(cluster::no_leader(cluster));
-    alerts.extend(hosts::unheard(shown, cluster));
+    alerts.extend(hosts::unheard(hosting, cluster));
     alerts.extend(failing_background_tasks(cluster, background_tasks));
     for alert in &mut alerts {
         alert.since = log
@@ -96,7 +96,7 @@ pub fn open_about(
     }
     // A problem that a dead host has reported may be over. The alert about that host covers it.
     let is_current =
-        |alert: &&Alert| responsible_host(views, alert).is_some_and(|host| shown.is_active(host));
+        |alert: &&Alert| responsible_host(views, alert).is_some_and(|host| hosting.is_active(host));
     alerts.extend(
         log.open()
             .map(|open| &open.alert)

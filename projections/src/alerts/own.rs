@@ -131,9 +131,9 @@ impl OffNetwork {
 pub fn off_network(
     compute: &Compute,
     server: &Server,
-    seen: Option<Connection>,
+    connection: Option<Connection>,
 ) -> Option<OffNetwork> {
-    let may_be_there = || {
+    let may_be_connected = || {
         compute
             .answer_of(server.id)
             .map_or(compute.is_kept_by_gateway(server), |entry| entry.0)
@@ -141,8 +141,8 @@ pub fn off_network(
     let has_no_lease = compute.down_since(server.place.host).is_some()
         && compute.is_leased(server)
         && compute.has_lease(server)
-        && !may_be_there();
-    let cause = match seen {
+        && !may_be_connected();
+    let cause = match connection {
         Some(Connection::LeaseEnded) => OffNetwork::LeaseEnded,
         None if has_no_lease => OffNetwork::LeaseEnded,
         Some(Connection::PortUnplugged) => OffNetwork::PortUnplugged,
@@ -158,8 +158,8 @@ pub fn off_network(
 }
 
 /// The problems that only this host can see. An open alert that it cannot judge now stays open.
-pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
-    let this = cluster.this;
+pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
+    let this_host = cluster.this;
     let mut findings = Findings::default();
     findings
         .found
@@ -167,31 +167,31 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     findings.found.extend(
         facts
             .authority_ends
-            .and_then(|ends| authority(shown, cluster, ends)),
+            .and_then(|ends| authority(hosting, cluster, ends)),
     );
     audio::of_uplink(
-        &AlertTarget::host(this, &shown.host_name(this)),
+        &AlertTarget::host(this_host, &hosting.host_name(this_host)),
         &facts.uplink_audio,
         &mut findings,
     );
     for liveness in facts.pools.iter().flatten() {
         let place = PoolRef {
-            host: this,
+            host: this_host,
             pool: liveness.pool.clone(),
         };
         findings
             .found
-            .extend(liveness.fault.map(|fault| of_pool(shown, &place, fault)));
-        disks::find(shown, &place, liveness, &mut findings);
+            .extend(liveness.fault.map(|fault| of_pool(hosting, &place, fault)));
+        disks::find(hosting, &place, liveness, &mut findings);
     }
     for server_facts in &facts.servers {
-        let Some(server) = shown.compute.server(server_facts.id) else {
+        let Some(server) = hosting.compute.server(server_facts.id) else {
             continue;
         };
         let is_broken =
             |pool: &PoolLiveness| pool.pool == server.place.pool && pool.fault.is_some();
         of_server(
-            shown,
+            hosting,
             server,
             server_facts,
             facts.pools.iter().flatten().any(is_broken),
@@ -201,12 +201,16 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
             .found
             .extend(address_conflict(server, &facts.foreign_machines));
     }
-    for SystemFacts { about, phones } in &facts.systems {
+    for SystemFacts {
+        about: target,
+        phones,
+    } in &facts.systems
+    {
         let listing = "the page Telephone systems lists the phones";
         let advice = "check that telephone system";
         phones::find(
             System {
-                about,
+                about: target,
                 listing,
                 advice,
                 is_out: false,
@@ -215,11 +219,11 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
             &mut findings,
         );
     }
-    for alert in shown.views.mail.alerts.open().map(|open| &open.alert) {
-        if responsible_host(shown.views, alert) == Some(this) {
+    for alert in hosting.views.mail.alerts.open().map(|open| &open.alert) {
+        if responsible_host(hosting.views, alert) == Some(this_host) {
             findings.adopted.insert(alert.id.clone());
         }
-        if lacks_facts_about(shown, this, facts, alert) {
+        if lacks_facts_about(hosting, this_host, facts, alert) {
             findings.undecided.insert(alert.id.clone());
         }
     }
@@ -230,7 +234,7 @@ fn address_conflict(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -
     let (address, mac) = server
         .profile
         .addresses()
-        .find_map(|given| foreign_machines.get_key_value(&given.address))?;
+        .find_map(|nic_address| foreign_machines.get_key_value(&nic_address.address))?;
     let name = &server.profile.name;
     let text = format!(
         "{name}: another machine, with the MAC address {mac}, answers for its address {address}"
@@ -242,40 +246,49 @@ fn address_conflict(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -
 }
 
 /// All hosts trust the same CA, so only the first host that answers reports its expiry.
-fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Option<Alert> {
-    let first = cluster
+fn authority(hosting: Hosting<'_>, cluster: &ClusterView, expires_at: Timestamp) -> Option<Alert> {
+    let first_host = cluster
         .hosts
         .iter()
         .find(|host| host.unknown_since.is_none())
         .filter(|host| host.id == cluster.this)?;
     let text = format!(
         "the cluster's CA expires on {:.10}; its hosts then cannot talk to each other",
-        ends.to_string()
+        expires_at.to_string()
     );
     let remedy = "`palisade cluster authority rotate` replaces it";
-    let is_near = ends <= shown.now.after(crate::times::DAY * AUTHORITY_NOTICE_DAYS);
+    let is_near = expires_at <= hosting.now.after(crate::times::DAY * AUTHORITY_NOTICE_DAYS);
     is_near.then(|| {
-        AlertTarget::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy)
+        AlertTarget::host(first_host.id, &first_host.name).alert(
+            AlertKind::AuthorityEnding,
+            &text,
+            remedy,
+        )
     })
 }
 
 /// Whether this host has no facts about an alert's subject, although the problem may persist.
-fn lacks_facts_about(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &Alert) -> bool {
+fn lacks_facts_about(
+    hosting: Hosting<'_>,
+    this_host: HostId,
+    facts: &OwnFacts,
+    alert: &Alert,
+) -> bool {
     match alert.subject.kind {
         SubjectKind::Pool => facts.pools.is_none(),
         SubjectKind::Server => {
             alert
                 .servers
                 .first()
-                .and_then(|subject| shown.compute.server(subject.id))
+                .and_then(|subject| hosting.compute.server(subject.id))
                 .is_some_and(|server| {
                     // A task may start the server again, with the same problems.
                     let may_run = server.is_on
-                        || shown
+                        || hosting
                             .compute
                             .open_tasks()
                             .any(|task| task.server() == Some(server.id));
-                    server.place.host != this
+                    server.place.host != this_host
                         || (may_run
                             && facts
                                 .servers
@@ -284,9 +297,9 @@ fn lacks_facts_about(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: 
                 })
         }
         SubjectKind::System => {
-            let is_its = |id: String| id == alert.subject.id;
-            let is_named = shown.views.endpoints.iter().any(|(network, _)| {
-                is_its(network.to_string()) || is_its(network.addr().to_string())
+            let is_subject = |id: String| id == alert.subject.id;
+            let is_named = hosting.views.endpoints.iter().any(|(network, _)| {
+                is_subject(network.to_string()) || is_subject(network.addr().to_string())
             });
             is_named
                 && facts
@@ -312,11 +325,13 @@ pub(super) fn failing_background_tasks(
         .map_or("", |host| &host.name);
     // Feeds, countries and the outbox have alerts of their own, and a single host has no peer that
     // could test it.
-    let is_told = |task| {
+    let has_own_alert = |task| {
         matches!(task, "geoip" | "feed_downloads" | "mail" | "webhook")
             || (task == "selftest" && cluster.hosts.len() == 1)
     };
-    let failing = background_tasks.iter().filter(|task| !is_told(task.name));
+    let failing = background_tasks
+        .iter()
+        .filter(|task| !has_own_alert(task.name));
     let failing = failing.map(|task| format!("task {}: {}", task.name, task.problem));
     let text = Some(Vec::from_iter(failing).join("; ")).filter(|text| !text.is_empty());
     let remedy = "the page Health shows the host's tasks";
@@ -330,7 +345,7 @@ pub(super) fn failing_background_tasks(
     Vec::from_iter(text.map(alert))
 }
 
-fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
+fn of_pool(hosting: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     let (kind, trouble, remedy) = match fault {
         PoolFault::Gone => (
             AlertKind::PoolGone,
@@ -355,10 +370,10 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     };
     let text = format!(
         "{}: the pool {} {trouble}",
-        shown.host_name(place.host),
+        hosting.host_name(place.host),
         place.pool
     );
-    let servers = shown
+    let servers = hosting
         .compute
         .servers()
         .filter(|server| server.is_on && server.place == *place);
@@ -369,38 +384,40 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
 }
 
 fn of_server(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     server: &Server,
     facts: &ServerFacts,
     has_pool_fault: bool,
     findings: &mut Findings,
 ) {
-    let about = AlertTarget::server(server);
+    let target = AlertTarget::server(server);
     let name = &server.profile.name;
-    let check = shown.compute.required_check(server);
-    let off = off_network(shown.compute, server, facts.gauges.connection);
+    let check = hosting.compute.required_check(server);
+    let off_network_cause = off_network(hosting.compute, server, facts.gauges.connection);
     if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
         // An outage is over once the server serves, not when it merely starts again or fails in
         // another way.
         findings
             .undecided
-            .extend(OUTAGES.map(|kind| about.id(kind)));
+            .extend(OUTAGES.map(|kind| target.id(kind)));
     }
-    let outage = outage(&about, server, facts, check.as_ref());
+    let outage = outage(&target, server, facts, check.as_ref());
     // A server that has failed a health check is about to get a more specific alert.
     let is_out = outage.is_some()
         || (check.is_some() && !facts.is_proven)
-        || off.is_some()
+        || off_network_cause.is_some()
         || facts.condition != Some(ServerCondition::Running)
-        || shown.compute.state_of(server) != ServerPhase::Running;
+        || hosting.compute.state_of(server) != ServerPhase::Running;
     if let Some(alert) = outage {
         findings.add(
             alert,
-            has_pool_fault || off.is_some() || facts.gauges.is_in_emergency == Some(true),
+            has_pool_fault
+                || off_network_cause.is_some()
+                || facts.gauges.is_in_emergency == Some(true),
         );
     }
     // Other alerts cover an ended lease, a lost uplink and a missing route.
-    let trouble = match off {
+    let trouble = match off_network_cause {
         Some(OffNetwork::PortUnplugged) => Some("its port is detached, or its interface is down"),
         Some(OffNetwork::AddressMissing) => Some("its interface has lost its address"),
         Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => {
@@ -411,7 +428,7 @@ fn of_server(
         "`palisade server restart {name}` fixes that; look for a DHCP client or a network manager inside"
     );
     let alert = |trouble| {
-        about.alert(
+        target.alert(
             AlertKind::ServerOffNetwork,
             &format!("{name} is off the network: {trouble}"),
             &remedy,
@@ -421,18 +438,18 @@ fn of_server(
     if facts.gauges.connection != Some(Connection::Connected) {
         findings
             .undecided
-            .insert(about.id(AlertKind::ServerOffNetwork));
+            .insert(target.id(AlertKind::ServerOffNetwork));
     }
-    of_snapshot(&about, facts, findings);
-    of_ports(&about, facts.gauges, findings);
-    of_guest(shown, &about, facts, findings);
-    audio::of_server(&about, &facts.audio, findings);
-    of_limits(shown, server, &about, facts.gauges, findings);
+    of_snapshot(&target, facts, findings);
+    of_ports(&target, facts.gauges, findings);
+    of_guest(hosting, &target, facts, findings);
+    audio::of_server(&target, &facts.audio, findings);
+    of_limits(hosting, server, &target, facts.gauges, findings);
     let listing = &format!("`palisade server phones {name}` lists the phones");
     let advice = &format!("`palisade server logs {name}` shows its output");
     phones::find(
         System {
-            about: &about,
+            about: &target,
             listing,
             advice,
             is_out,
@@ -443,12 +460,12 @@ fn of_server(
 }
 
 fn outage(
-    about: &AlertTarget,
+    target: &AlertTarget,
     server: &Server,
     facts: &ServerFacts,
     check: Option<&HealthCheckSetting>,
 ) -> Option<Alert> {
-    let name = about.name();
+    let name = target.name();
     let output = format!("`palisade server logs {name}` shows its output");
     let restart = format!("`palisade server restart {name}` restarts it");
     Some(match facts.condition? {
@@ -462,26 +479,26 @@ fn outage(
                 "{output}, and {restart}; if its phones work, choose another health check with \
                  `palisade server set {name} --check CHECK`"
             );
-            about.alert(AlertKind::ServerSilent, &text, &remedy)
+            target.alert(AlertKind::ServerSilent, &text, &remedy)
         }
         ServerCondition::Paused if facts.pause == Some(PauseReason::PoolFull) => {
             let text = format!("{name} is paused, since its pool {} is full", server.place.pool);
             let remedy = "it resumes once the pool has space: delete snapshots, or move another VM";
-            about.alert(AlertKind::ServerPaused, &text, remedy)
+            target.alert(AlertKind::ServerPaused, &text, remedy)
         }
         ServerCondition::Paused if facts.gauges.snapshot == Some(SnapshotTrouble::StillFrozen) => {
             let text =
                 format!("{name} can write nothing, since its file systems are still frozen for a snapshot");
-            about.alert(
+            target.alert(
                 AlertKind::ServerPaused,
                 &text,
                 &format!("its host keeps trying to thaw them, and {restart}"),
             )
         }
         ServerCondition::Paused => {
-            about.alert(AlertKind::ServerPaused, &format!("{name} is paused"), &restart)
+            target.alert(AlertKind::ServerPaused, &format!("{name} is paused"), &restart)
         }
-        ServerCondition::KeepsEnding => about.alert(
+        ServerCondition::KeepsEnding => target.alert(
             AlertKind::ServerKeepsEnding,
             &format!("{name} keeps crashing: {}", facts.last_ending),
             &format!(
@@ -493,10 +510,15 @@ fn outage(
 }
 
 /// Finds the problems inside a guest that do not end its first process.
-fn of_guest(shown: Hosting<'_>, about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
-    let name = about.name();
+fn of_guest(
+    hosting: Hosting<'_>,
+    target: &AlertTarget,
+    facts: &ServerFacts,
+    findings: &mut Findings,
+) {
+    let name = target.name();
     match facts.gauges.is_in_emergency {
-        Some(true) => findings.found.push(about.alert(
+        Some(true) => findings.found.push(target.alert(
             AlertKind::ServerInEmergency,
             &format!("{name} has stopped its boot in emergency mode, so its services do not run"),
             &format!(
@@ -504,23 +526,23 @@ fn of_guest(shown: Hosting<'_>, about: &AlertTarget, facts: &ServerFacts, findin
             ),
         )),
         Some(false) => {}
-        None => _ = findings.undecided.insert(about.id(AlertKind::ServerInEmergency)),
+        None => _ = findings.undecided.insert(target.id(AlertKind::ServerInEmergency)),
     }
     if facts.condition.is_none() {
-        findings.undecided.insert(about.id(AlertKind::OutOfMemory));
+        findings.undecided.insert(target.id(AlertKind::OutOfMemory));
     }
     let is_recent = |kills: &&MemoryKills| {
         let ago = Duration::from_millis(kills.ago_millis);
-        let id = about.id(AlertKind::OutOfMemory);
+        let id = target.id(AlertKind::OutOfMemory);
         ago < crate::times::DAY
-            && !shown
+            && !hosting
                 .views
                 .mail
                 .alerts
-                .is_dismissed_since(&id, shown.now.before(ago))
+                .is_dismissed_since(&id, hosting.now.before(ago))
     };
     findings.found.extend(facts.memory_kills.as_ref().filter(is_recent).map(|kills| {
-        about.alert(
+        target.alert(
             AlertKind::OutOfMemory,
             &format!("{name}: the kernel has killed {} for lack of memory", kills.program),
             &format!(
@@ -531,20 +553,20 @@ fn of_guest(shown: Hosting<'_>, about: &AlertTarget, facts: &ServerFacts, findin
     }));
 }
 
-fn of_ports(about: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
+fn of_ports(target: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
     match gauges.lacks_port_rules {
-        Some(true) => findings.found.push(about.alert(
+        Some(true) => findings.found.push(target.alert(
             AlertKind::PortsUnguarded,
-            &format!("{}: its host cannot apply its inbound rules, so its ports may be open", about.name()),
+            &format!("{}: its host cannot apply its inbound rules, so its ports may be open", target.name()),
             "the host needs nftables and Linux 5.16; `journalctl -u palisade-engines` there shows other causes",
         )),
         Some(false) => {}
-        None => _ = findings.undecided.insert(about.id(AlertKind::PortsUnguarded)),
+        None => _ = findings.undecided.insert(target.id(AlertKind::PortsUnguarded)),
     }
 }
 
-fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
-    let name = about.name();
+fn of_snapshot(target: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
+    let name = target.name();
     let (text, remedy) = match facts.gauges.snapshot {
         Some(SnapshotTrouble::HookFails) => (
             "its snapshot hook fails with `after`, so what `before` has locked may still be locked",
@@ -560,11 +582,11 @@ fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings
         Some(SnapshotTrouble::StillFrozen) | None => {
             findings
                 .undecided
-                .insert(about.id(AlertKind::SnapshotUnclean));
+                .insert(target.id(AlertKind::SnapshotUnclean));
             return;
         }
     };
-    findings.found.push(about.alert(
+    findings.found.push(target.alert(
         AlertKind::SnapshotUnclean,
         &format!("{name}: {text}"),
         &remedy,
@@ -572,31 +594,34 @@ fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings
 }
 
 fn of_limits(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     server: &Server,
-    about: &AlertTarget,
+    target: &AlertTarget,
     gauges: Gauges,
     findings: &mut Findings,
 ) {
-    let name = about.name();
-    let log = &shown.views.mail.alerts;
-    let mut judge =
-        |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
-            let [near, at] = [near, at]
-                .map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
-            match fill {
-                Some((usage, is_at_limit)) => findings.add_limit(log, usage, is_at_limit, near, at),
-                None => findings.undecided.extend([near.id, at.id]),
+    let name = target.name();
+    let log = &hosting.views.mail.alerts;
+    let mut judge = |measured: Option<(LimitUsage, bool)>,
+                     [near_limit, at_limit]: [(AlertKind, &str); 2],
+                     remedy: &str| {
+        let [near_limit, at_limit] = [near_limit, at_limit]
+            .map(|(kind, text)| target.alert(kind, &format!("{name}: {text}"), remedy));
+        match measured {
+            Some((usage, is_at_limit)) => {
+                findings.add_limit(log, usage, is_at_limit, near_limit, at_limit)
             }
-        };
+            None => findings.undecided.extend([near_limit.id, at_limit.id]),
+        }
+    };
     // Without a size of its own, a disk has a share of its pool, and the pool has the warning.
     let size = ServerOption::disk_bytes(&server.profile.options).copied();
-    let disk = gauges.disk.map(|fill| {
-        let is_full = fill.limit.saturating_sub(fill.used) < MIN_ROOM_BYTES;
+    let disk = gauges.disk.map(|measured| {
+        let is_full = measured.limit.saturating_sub(measured.used) < MIN_ROOM_BYTES;
         (
             LimitUsage {
                 limit: size.unwrap_or(u64::MAX),
-                ..fill
+                ..measured
             },
             is_full,
         )
@@ -609,7 +634,7 @@ fn of_limits(
         ),
     ];
     let remedy = match size {
-        Some(_) if shown.views.compute.store_of(server) == Some(StoreKind::Btrfs) => format!(
+        Some(_) if hosting.views.compute.store_of(server) == Some(StoreKind::Btrfs) => format!(
             "delete files in it, or run `palisade server set {name} --disk SIZE`. A database that rewrites its pages \
              can count twice its size, until its files are rebuilt, as by `OPTIMIZE TABLE` or `VACUUM`"
         ),
@@ -636,7 +661,7 @@ fn of_limits(
     judge(
         gauges
             .processes
-            .map(|fill| (fill, fill.reaches(AT_LIMIT_PERCENT))),
+            .map(|measured| (measured, measured.reaches(AT_LIMIT_PERCENT))),
         texts,
         &remedy,
     );

@@ -54,9 +54,9 @@ pub struct PhoneFacts {
 impl PhoneFacts {
     /// Phones that Palisade has dropped need some minutes to register again. Until then their
     /// absence says nothing about their office.
-    pub fn excuse_blocked_offices(&mut self, about: &AlertTarget, log: &Alerts, now: Timestamp) {
+    pub fn excuse_blocked_offices(&mut self, target: &AlertTarget, log: &Alerts, now: Timestamp) {
         if self.outcomes.offices.failure().is_some() {
-            let id = about.id(AlertKind::PhonesBlocked);
+            let id = target.id(AlertKind::PhonesBlocked);
             let mut recent = log
                 .ended()
                 .rev()
@@ -67,9 +67,11 @@ impl PhoneFacts {
         }
     }
 
-    /// Judges how many phones have returned. `run` is the server's uptime; `None` if it does not
-    /// run.
-    pub fn judge_return(count: Option<&PhonesBack>, run: Option<Duration>) -> Outcome<PhonesBack> {
+    /// Judges how many phones have returned. `uptime` is `None` if the server does not run.
+    pub fn judge_return(
+        count: Option<&PhonesBack>,
+        uptime: Option<Duration>,
+    ) -> Outcome<PhonesBack> {
         let is_missed = |count: &&PhonesBack| {
             count
                 .offices
@@ -77,9 +79,11 @@ impl PhoneFacts {
                 .any(|office| office.phones >= MISSED_PHONES)
                 || count.missing() == count.phones
         };
-        match (count.filter(is_missed), run) {
+        match (count.filter(is_missed), uptime) {
             (None, Some(_)) => Outcome::Works,
-            (Some(count), Some(run)) if run >= PhonesBack::WAIT => Outcome::Fails(count.clone()),
+            (Some(count), Some(uptime)) if uptime >= PhonesBack::WAIT => {
+                Outcome::Fails(count.clone())
+            }
             (Some(_), _) | (None, None) => Outcome::Unknown,
         }
     }
@@ -96,8 +100,8 @@ impl PhoneFacts {
         } = &self.outcomes;
         let is_blocked = self.passage.failure().is_some();
         // A blocked phone gets no response either, and a system relays its carrier's refusals.
-        let is_deaf = responses.failure().is_some() && !is_blocked;
-        let refuses_phones = is_deaf || registrations.failure().is_some();
+        let is_unresponsive = responses.failure().is_some() && !is_blocked;
+        let refuses_phones = is_unresponsive || registrations.failure().is_some();
         let has_other_cause =
             carriers.failure().or(trunks.failure()).is_some() || offices.failure().is_some();
         // No other problem makes a system refuse its carrier's calls.
@@ -108,7 +112,7 @@ impl PhoneFacts {
             (Side::System, refuses_phones || fails_calls),
             (
                 Side::Carrier,
-                carriers.failure().or(trunks.failure()).is_some() && !is_deaf,
+                carriers.failure().or(trunks.failure()).is_some() && !is_unresponsive,
             ),
             (
                 Side::Office,
@@ -205,8 +209,11 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         text,
         &format!("{remedy}; {advice}"),
     );
-    let text = describe_failure(trunks, |all| {
-        format!("{name}: a trunk does not register: {}", describe(all, "it"))
+    let text = describe_failure(trunks, |failures| {
+        format!(
+            "{name}: a trunk does not register: {}",
+            describe(failures, "it")
+        )
     });
     judge(
         AlertKind::TrunkUnregistered,
@@ -214,8 +221,11 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         text,
         "check the trunk's account and password, or ask the carrier",
     );
-    let text = describe_failure(carriers, |all| {
-        format!("{name}: a carrier fails: {}", describe(all, "its calls"))
+    let text = describe_failure(carriers, |failures| {
+        format!(
+            "{name}: a carrier fails: {}",
+            describe(failures, "its calls")
+        )
     });
     judge(
         AlertKind::CarrierFailing,
@@ -223,11 +233,14 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         text,
         "check the credit and the account at the carrier, or ask there",
     );
-    let text = describe_failure(offices, |gone| match gone.offices {
-        1 => format!("{name}: all {} phones of an office are gone", gone.phones),
+    let text = describe_failure(offices, |offices_gone| match offices_gone.offices {
+        1 => format!(
+            "{name}: all {} phones of an office are gone",
+            offices_gone.phones
+        ),
         offices => format!(
             "{name}: all {} phones of {offices} offices are gone",
-            gone.phones
+            offices_gone.phones
         ),
     });
     judge(
@@ -300,25 +313,28 @@ fn find_not_back(
 
 fn describe_failure<Failure>(
     outcome: &Outcome<Failure>,
-    words: impl Fn(&Failure) -> String,
+    describe: impl Fn(&Failure) -> String,
 ) -> Outcome<String> {
     match outcome {
         Outcome::Unknown => Outcome::Unknown,
         Outcome::Works => Outcome::Works,
-        Outcome::Fails(failure) => Outcome::Fails(words(failure)),
+        Outcome::Fails(failure) => Outcome::Fails(describe(failure)),
     }
 }
 
 fn describe(failures: &[CarrierFailure], refused: &str) -> String {
-    let words = |CarrierFailure { carrier, how }: &CarrierFailure| match (carrier.visible(), how) {
-        (carrier, CarrierFault::Refuses(status)) => {
-            format!("{carrier} refuses {refused} with {status}")
-        }
-        (carrier, CarrierFault::Silent) => format!("{carrier} does not answer"),
-        (carrier, CarrierFault::Expired) => format!("its registration at {carrier} has expired"),
-    };
-    let mut all = Vec::from_iter(failures.iter().map(words));
-    all.dedup();
-    all.truncate(MAX_NAMED_CARRIERS);
-    all.join(", ")
+    let describe_one =
+        |CarrierFailure { carrier, how }: &CarrierFailure| match (carrier.visible(), how) {
+            (carrier, CarrierFault::Refuses(status)) => {
+                format!("{carrier} refuses {refused} with {status}")
+            }
+            (carrier, CarrierFault::Silent) => format!("{carrier} does not answer"),
+            (carrier, CarrierFault::Expired) => {
+                format!("its registration at {carrier} has expired")
+            }
+        };
+    let mut descriptions = Vec::from_iter(failures.iter().map(describe_one));
+    descriptions.dedup();
+    descriptions.truncate(MAX_NAMED_CARRIERS);
+    descriptions.join(", ")
 }

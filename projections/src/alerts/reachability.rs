@@ -36,23 +36,23 @@ pub fn names_lost_text(server: &Server, names: &[String]) -> Option<(String, Str
 }
 
 /// A copy whose trunks are off runs beside its original, so it needs neither forwards nor names.
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     let is_lacking = |server: &&Server| {
         !server.lost.is_empty() && server.is_on && server.profile.trunks() == Trunks::On
     };
-    for server in shown.compute.servers().filter(is_lacking) {
+    for server in hosting.compute.servers().filter(is_lacking) {
         let mut names = server.lost.names.clone();
-        names.retain(|name| shown.compute.certificate(name).is_none());
-        let all = [
+        names.retain(|name| hosting.compute.certificate(name).is_none());
+        let candidates = [
             (AlertKind::ForwardsLost, forwards_lost_text(server)),
             (
                 AlertKind::CertificateNameLost,
                 names_lost_text(server, &names),
             ),
         ];
-        for (kind, (text, command)) in all
+        for (kind, (text, command)) in candidates
             .into_iter()
-            .filter_map(|(kind, words)| Some((kind, words?)))
+            .filter_map(|(kind, texts)| Some((kind, texts?)))
         {
             let remedy = format!("{command}; if it needs none, dismiss this alert");
             findings

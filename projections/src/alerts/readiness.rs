@@ -47,17 +47,19 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
     })
 }
 
-pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
-    let compute = shown.compute;
-    let about = AlertTarget::cluster();
+pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
+    let compute = hosting.compute;
+    let target = AlertTarget::cluster();
     let has_servers = compute.servers().next().is_some();
     // Most gaps of a cluster without defaults end when its last host is upgraded.
     let has_defaults = compute.defaults().is_some();
-    let mut gaps = Readiness::of(shown, cluster, |_| true).gaps;
+    let mut gaps = Readiness::of(hosting, cluster, |_| true).gaps;
     gaps.retain_mut(|gap| {
-        let is_young = |server: &Server| shown.now.since(server.created_at) < TIME_FOR_FIRST_COPIES;
+        let is_young =
+            |server: &Server| hosting.now.since(server.created_at) < TIME_FOR_FIRST_COPIES;
         gap.servers.retain(|server| {
-            !(has_own_alert(shown, gap.kind, server) || (awaits_copy(gap.kind) && is_young(server)))
+            !(has_own_alert(hosting, gap.kind, server)
+                || (awaits_copy(gap.kind) && is_young(server)))
         });
         !gap.servers.is_empty()
             || gap.kind == GapKind::NoRecipient
@@ -67,9 +69,9 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         .engine_hosts()
         .chain(cluster.voters.iter().copied())
         .any(|host| {
-            !shown.is_active(host)
+            !hosting.is_active(host)
                 || (compute.servers().any(|server| server.place.host == host)
-                    && !is_working(shown, host))
+                    && !is_working(hosting, host))
         });
     for kind in [
         AlertKind::WouldNotSurvive,
@@ -83,9 +85,9 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
             Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
         if is_host_out && kind != AlertKind::AlertsReachNobody {
             // The alert about the host covers these gaps, which cannot be judged without that host.
-            findings.undecided.insert(about.id(kind));
+            findings.undecided.insert(target.id(kind));
         } else if has_defaults || kind == AlertKind::WouldNotSurvive {
-            findings.found.extend(alert(shown, kind, &gaps_of_kind));
+            findings.found.extend(alert(hosting, kind, &gaps_of_kind));
         }
     }
 }
@@ -95,32 +97,32 @@ const fn awaits_copy(gap: GapKind) -> bool {
 }
 
 /// Whether an alert about the server itself, its job or its pool already reports this gap.
-fn has_own_alert(shown: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
+fn has_own_alert(hosting: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
     if gap == GapKind::PoolNotShared
-        || (gap == GapKind::StandbyUnreached && shown.compute.is_shared(&server.place))
+        || (gap == GapKind::StandbyUnreached && hosting.compute.is_shared(&server.place))
     {
-        let has_fault = |host| shown.compute.faults_of(host).next().is_some();
-        return shown
+        let has_fault = |host| hosting.compute.faults_of(host).next().is_some();
+        return hosting
             .compute
             .sharing_hosts(server)
             .any(|recovery| has_fault(recovery.host));
     }
     let is_failing = || {
-        shown
+        hosting
             .compute
             .plans()
             .any(|plan| plan.failing.contains(&server.id))
     };
     (awaits_copy(gap) || gap == GapKind::OldReplica)
-        && (shown.compute.protection_gap(server).is_some()
-            || shown.has_late_recovery_point(server)
-            || shown.has_late_backup(server)
+        && (hosting.compute.protection_gap(server).is_some()
+            || hosting.has_late_recovery_point(server)
+            || hosting.has_late_backup(server)
             || is_failing())
 }
 
 /// The alert names no server, since the affected servers change while it is open and no customer
 /// can fix the problem.
-fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
+fn alert(hosting: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
     let first = gaps.first()?;
     let describe = |gap: &&Gap<'_>| match gap.servers.len() {
         0 => gap.kind.reason().to_owned(),
@@ -128,7 +130,7 @@ fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert
     };
     let reasons = Vec::from_iter(gaps.iter().map(describe)).join("; ");
     let (text, remedy) = if kind == AlertKind::AlertsReachNobody {
-        (reasons, format!("run `{}`", first.command(shown.compute)))
+        (reasons, format!("run `{}`", first.command(hosting.compute)))
     } else if matches!(kind, AlertKind::WouldNotSurvive | AlertKind::SafetyOff) {
         (
             format!("not every server would fail over automatically if its host failed; {reasons}"),

@@ -18,47 +18,48 @@ const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);
 /// tasks of its dataset.
 const MAX_DELAY_OF_STATE: Duration = Duration::from_secs(3_600);
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    for state in shown.compute.sites() {
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    for state in hosting.compute.sites() {
         let name = &state.site.name;
-        let about = AlertTarget::named(SubjectKind::Cluster, &format!("site/{name}"), name);
-        findings.found.extend(unreachable(state, &about));
-        findings.found.extend(took_over(shown, name, &about));
-        quota(shown, state, &about, findings);
-        if let Some((alert, policy)) = late_source(shown, state, &about).zip(state.site.policy()) {
-            findings.add(alert, !is_working(shown, policy.host));
+        let target = AlertTarget::named(SubjectKind::Cluster, &format!("site/{name}"), name);
+        findings.found.extend(unreachable(state, &target));
+        findings.found.extend(took_over(hosting, name, &target));
+        quota(hosting, state, &target, findings);
+        if let Some((alert, policy)) = late_source(hosting, state, &target).zip(state.site.policy())
+        {
+            findings.add(alert, !is_working(hosting, policy.host));
         }
     }
-    for (name, state) in shown.compute.repositories() {
-        let Some(alert) = failing(shown, name, state) else {
+    for (name, state) in hosting.compute.repositories() {
+        let Some(alert) = failing(hosting, name, state) else {
             continue;
         };
-        let is_explained = shown
+        let is_explained = hosting
             .compute
             .dataset(name)
-            .is_some_and(|dataset| !is_working(shown, dataset.place.host));
+            .is_some_and(|dataset| !is_working(hosting, dataset.place.host));
         findings.add(alert, is_explained);
     }
 }
 
-fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
-    let about = AlertTarget::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
+fn failing(hosting: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
+    let target = AlertTarget::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
     if let Some(problem) = state.checks.damage() {
         let (text, remedy) = if matches!(state.checks.integrity, Some(Integrity::LacksData(_))) {
             ("backups in its repository lack data", "run its jobs, which store that data again; then remove the backups that still fail `palisade backup check`".to_owned())
         } else {
-            let first = if state.keeps_all() {
+            let first_step = if state.keeps_all() {
                 "repair it where it is pruned, then "
             } else {
                 ""
             };
             (
                 "its repository is damaged, which can spoil new backups",
-                format!("{first}run `palisade backup dataset check {name}`"),
+                format!("{first_step}run `palisade backup dataset check {name}`"),
             )
         };
         return Some(with_error(
-            about.alert(
+            target.alert(
                 AlertKind::RepositoryFailing,
                 &format!("dataset {name}: {text}"),
                 &remedy,
@@ -71,29 +72,29 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
         let remedy =
             format!("`palisade backup dataset set {name}` tries again, and takes new keys");
         return Some(with_error(
-            about.alert(AlertKind::RepositoryFailing, &text, &remedy),
+            target.alert(AlertKind::RepositoryFailing, &text, &remedy),
             &problem.detail,
         ));
     }
-    let is_late = state.state_overdue(shown.now)? > MAX_DELAY_OF_STATE
-        && !shown.compute.is_repository_busy(name);
+    let is_late = state.state_overdue(hosting.now)? > MAX_DELAY_OF_STATE
+        && !hosting.compute.is_repository_busy(name);
     let text = format!("dataset {name}: the cluster's state is not backed up");
     let remedy = "`palisade doctor` on the dataset's host shows the error of the task state_backup";
-    is_late.then(|| about.alert(AlertKind::RepositoryFailing, &text, remedy))
+    is_late.then(|| target.alert(AlertKind::RepositoryFailing, &text, remedy))
 }
 
-fn quota(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget, findings: &mut Findings) {
+fn quota(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget, findings: &mut Findings) {
     let name = &state.site.name;
     let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else {
         return;
     };
-    let fill = LimitUsage {
-        used: shown.compute.bytes_of_source(name),
+    let usage = LimitUsage {
+        used: hosting.compute.bytes_of_source(name),
         limit,
     };
     let kinds = (AlertKind::SiteNearlyFull, AlertKind::SiteFull);
     let alert = |kind| {
-        let how = if kind == kinds.1 {
+        let amount = if kind == kinds.1 {
             "its quota, so new recovery points are refused"
         } else {
             "most of its quota"
@@ -101,25 +102,25 @@ fn quota(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget, findings: &
         let remedy = format!(
             "raise it with `palisade site set {name} --quota SIZE`, or keep fewer recovery points"
         );
-        about.alert(
+        target.alert(
             kind,
-            &format!("the source {name} has used up {how}"),
+            &format!("the source {name} has used up {amount}"),
             &remedy,
         )
     };
     findings.add_limit(
-        &shown.views.mail.alerts,
-        fill,
-        fill.reaches(AT_LIMIT_PERCENT),
+        &hosting.views.mail.alerts,
+        usage,
+        usage.reaches(AT_LIMIT_PERCENT),
         alert(kinds.0),
         alert(kinds.1),
     );
 }
 
-fn unreachable(state: &SiteState, about: &AlertTarget) -> Option<Alert> {
+fn unreachable(state: &SiteState, target: &AlertTarget) -> Option<Alert> {
     let (since, problem) = state.problem.as_ref()?;
     let text = format!("the site {} does not answer", state.site.name);
-    let alert = about.alert(
+    let alert = target.alert(
         AlertKind::SiteUnreachable,
         &text,
         "`palisade site list` has its address",
@@ -130,29 +131,29 @@ fn unreachable(state: &SiteState, about: &AlertTarget) -> Option<Alert> {
     })
 }
 
-fn took_over(shown: Hosting<'_>, site: &str, about: &AlertTarget) -> Option<Alert> {
-    let away = |server: &Server| {
-        shown
+fn took_over(hosting: Hosting<'_>, site: &str, target: &AlertTarget) -> Option<Alert> {
+    let takeover = |server: &Server| {
+        hosting
             .compute
             .taken_over_by(server.id)
-            .filter(|away| away.site == site)
+            .filter(|takeover| takeover.site == site)
     };
-    let since = shown
+    let since = hosting
         .compute
         .servers()
-        .filter_map(away)
-        .map(|away| away.since)
+        .filter_map(takeover)
+        .map(|takeover| takeover.since)
         .min()?;
     let text = format!("the site {site} runs servers of this cluster");
     let remedy = format!("`palisade site failback {site} --all` fetches them back");
-    let servers = shown
+    let servers = hosting
         .compute
         .servers()
-        .filter(|server| away(server).is_some());
+        .filter(|server| takeover(server).is_some());
     Some(Alert {
         since,
         ..with_servers(
-            about.alert(AlertKind::SiteTookOver, &text, &remedy),
+            target.alert(AlertKind::SiteTookOver, &text, &remedy),
             servers,
         )
     })
@@ -160,17 +161,17 @@ fn took_over(shown: Hosting<'_>, site: &str, about: &AlertTarget) -> Option<Aler
 
 /// The alert about a source cluster that sends no recovery points. A source whose servers run here
 /// is exempt, since it has nothing to send.
-fn late_source(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget) -> Option<Alert> {
+fn late_source(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget) -> Option<Alert> {
     let name = &state.site.name;
-    let newest = shown
+    let newest = hosting
         .newest_points_of(name)
         .map(|point| point.taken_at)
         .max()?;
-    let is_expected = state.site.pin.is_some() && shown.compute.taken_from(name).next().is_none();
-    (is_expected && shown.now.since(newest) > MAX_SILENCE_OF_SOURCE).then(|| {
+    let is_expected = state.site.pin.is_some() && hosting.compute.taken_from(name).next().is_none();
+    (is_expected && hosting.now.since(newest) > MAX_SILENCE_OF_SOURCE).then(|| {
         let limit = format_seconds(MAX_SILENCE_OF_SOURCE.as_secs());
         let text = format!("the source {name} has sent no recovery point for more than {limit}");
-        about.alert(
+        target.alert(
             AlertKind::SiteLate,
             &text,
             &format!("`palisade replication list` at {name} shows its jobs"),

@@ -6,21 +6,21 @@ use log_format::ids::HostId;
 use super::{AlertKind, AlertTarget, Findings, with_servers};
 use crate::read::Hosting;
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    for row in shown.views.hosts.rows() {
-        let awaited = shown.compute.awaited_pools(row.host).iter();
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    for row in hosting.views.hosts.rows() {
+        let awaited = hosting.compute.awaited_pools(row.host).iter();
         findings
             .found
-            .extend(awaited.filter_map(|pool| awaited_pool(shown, row.host, pool)));
+            .extend(awaited.filter_map(|pool| awaited_pool(hosting, row.host, pool)));
     }
 }
 
 fn awaited_pool(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     host: HostId,
     Pool { name, location, .. }: &Pool,
 ) -> Option<Alert> {
-    let compute = shown.compute;
+    let compute = hosting.compute;
     let place = PoolRef {
         host,
         pool: name.clone(),
@@ -30,7 +30,7 @@ fn awaited_pool(
         .then_some(())?;
     let text = format!(
         "{} was reinstalled, and lacks its pool {name}",
-        shown.host_name(host)
+        hosting.host_name(host)
     );
     let remedy = format!(
         "run `palisade setup` there, or `palisade storage adopt --path {location}`; if the disks are lost, \

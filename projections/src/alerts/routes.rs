@@ -32,7 +32,7 @@ pub fn unreachable_text(server: &Server, address: IpAddr, cause: Unreachable) ->
 
 /// Describes the consequences of starting a server on another host.
 pub fn move_warning_text(
-    shown: Hosting<'_>,
+    hosting: Hosting<'_>,
     server: &Server,
     warning: MoveWarning,
     network: &ServerNetwork,
@@ -44,10 +44,10 @@ pub fn move_warning_text(
         MoveWarning::PartsServers => format!(
             "on another host, {server} is cut off from the servers of {name} that stay; {join} joins the hosts"
         ),
-        MoveWarning::AddressStays if shown.compute.routing_of(network).is_routed => format!(
+        MoveWarning::AddressStays if hosting.compute.routing_of(network).is_routed => format!(
             "no hook and no BGP session moves the route of {name}, so {server} still needs the host to which the provider sends it"
         ),
-        MoveWarning::AddressStays if shown.compute.awaits_bridge(network) => format!(
+        MoveWarning::AddressStays if hosting.compute.awaits_bridge(network) => format!(
             "the address of {server} in {name} does not follow it to another host; if the hosts share a switch, say so with {join}"
         ),
         MoveWarning::AddressStays => format!(
@@ -62,49 +62,52 @@ pub fn move_warning_text(
     }
 }
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let compute = shown.compute;
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    let compute = hosting.compute;
     for server in compute.servers().filter(|server| server.is_on) {
-        let found = compute.unreachable(server);
-        let is_at_work = matches!(found, Some((_, Unreachable::HookPending)))
-            && shown.now.since(server.condition.1) < TIME_FOR_HOOK;
-        if is_at_work
+        let unreachable_address = compute.unreachable(server);
+        let is_hook_running = matches!(unreachable_address, Some((_, Unreachable::HookPending)))
+            && hosting.now.since(server.condition.1) < TIME_FOR_HOOK;
+        if is_hook_running
             || compute.state_of(server) != ServerPhase::Running
-            || !is_working(shown, server.place.host)
+            || !is_working(hosting, server.place.host)
         {
             findings
                 .undecided
                 .insert(AlertTarget::server(server).id(AlertKind::AddressUnreachable));
         } else {
-            findings
-                .found
-                .extend(found.map(|(address, cause)| unreachable(server, address, cause)));
+            findings.found.extend(
+                unreachable_address.map(|(address, cause)| unreachable(server, address, cause)),
+            );
         }
     }
     for host in compute
         .engine_hosts()
         .filter(|host| compute.faults_of(*host).next().is_some())
     {
-        let about = AlertTarget::host(host, &shown.host_name(host));
+        let target = AlertTarget::host(host, &hosting.host_name(host));
         findings.found.extend(
-            [tunnel(shown, &about, host), route(shown, &about, host)]
-                .into_iter()
-                .flatten(),
+            [
+                tunnel(hosting, &target, host),
+                route(hosting, &target, host),
+            ]
+            .into_iter()
+            .flatten(),
         );
     }
     for network in compute.networks().filter(|server_network| {
         !compute.awaits_bridge(server_network) && compute.ends_at_each_host(server_network)
     }) {
-        findings.found.extend(split(shown, network));
+        findings.found.extend(split(hosting, network));
     }
-    find_exposed(shown, findings);
+    find_exposed(hosting, findings);
 }
 
 /// Why the tunnel between two hosts is not encrypted although it should be. Returns the host to
 /// check, the cause, and the remedy.
-pub fn exposure_text(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
+pub fn exposure_text(hosting: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
     let [first, _] = pair;
-    let Some((host, obstacle)) = shown.compute.first_obstacle(pair) else {
+    let Some((host, obstacle)) = hosting.compute.first_obstacle(pair) else {
         let remedy = "open the UDP ports 4787 and 4788 between the hosts, also in the provider's firewall, \
             and let each host's firewall take port 4789 from the devices palisade-wg0 and palisade-wg1";
         return (
@@ -113,27 +116,27 @@ pub fn exposure_text(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, 
             remedy,
         );
     };
-    let (what, remedy) = obstacle_text(obstacle);
-    (host, format!("{} {what}", shown.host_name(host)), remedy)
+    let (cause, remedy) = obstacle_text(obstacle);
+    (host, format!("{} {cause}", hosting.host_name(host)), remedy)
 }
 
 /// Adds one alert about unencrypted tunnels for each host that has to be checked.
-fn find_exposed(shown: Hosting<'_>, findings: &mut Findings) {
-    let about = |host: HostId| AlertTarget::host(host, &shown.host_name(host));
+fn find_exposed(hosting: Hosting<'_>, findings: &mut Findings) {
+    let about = |host: HostId| AlertTarget::host(host, &hosting.host_name(host));
     let mut exposed = BTreeMap::new();
-    for (pair, state) in shown.compute.tunnels() {
+    for (pair, state) in hosting.compute.tunnels() {
         match state {
             TunnelState::Exposed => {
-                let (host, cause, remedy) = exposure_text(shown, pair);
+                let (host, cause, remedy) = exposure_text(hosting, pair);
                 let (peers, ..) = exposed.entry(host).or_insert((Vec::new(), cause, remedy));
                 peers.extend(
                     pair.into_iter()
                         .filter(|peer| *peer != host)
-                        .map(|peer| shown.host_name(peer)),
+                        .map(|peer| hosting.host_name(peer)),
                 );
             }
             TunnelState::Down | TunnelState::Unknown => {
-                let (host, ..) = exposure_text(shown, pair);
+                let (host, ..) = exposure_text(hosting, pair);
                 findings
                     .undecided
                     .insert(about(host).id(AlertKind::TunnelExposed));
@@ -180,29 +183,29 @@ fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
 }
 
 /// Both ends see a tunnel fail, and one alert is enough.
-fn tunnel(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
-    let rank = |host_id: HostId| (shown.compute.beyond_tunnels(host_id).count(), host_id);
-    let is_told = |peer: HostId| {
+fn tunnel(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+    let rank = |host_id: HostId| (hosting.compute.beyond_tunnels(host_id).count(), host_id);
+    let is_reported_by_peer = |peer: HostId| {
         rank(host) < rank(peer)
-            && shown
+            && hosting
                 .compute
                 .beyond_tunnels(peer)
                 .any(|host_id| host_id == host)
     };
     let peers = Vec::from_iter(
-        shown
+        hosting
             .compute
             .beyond_tunnels(host)
-            .filter(|peer| !is_told(*peer))
-            .map(|peer| shown.host_name(peer)),
+            .filter(|peer| !is_reported_by_peer(*peer))
+            .map(|peer| hosting.host_name(peer)),
     );
     (!peers.is_empty()).then(|| {
         let text = format!(
             "{} has no tunnel to {}, so their servers do not reach each other",
-            about.name(),
+            target.name(),
             peers.join(", ")
         );
-        about.alert(
+        target.alert(
             AlertKind::TunnelDown,
             &text,
             "open the UDP ports 4787 to 4789 between the hosts, also in the provider's firewall; if the task vps_routing fails, fix that first",
@@ -210,42 +213,42 @@ fn tunnel(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert
     })
 }
 
-fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
-    let compute = shown.compute;
+fn route(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+    let compute = hosting.compute;
     let network = compute.networks().find(|server_network| {
         compute.lacks_route(host, server_network)
             && compute.follows(server_network) != AddressFailover::No
     })?;
     let obstacle = compute.why_cannot_route(network);
-    let (what, remedy) = obstacle.split_once("; ")?;
-    Some(about.alert(
+    let (cause, remedy) = obstacle.split_once("; ")?;
+    Some(target.alert(
         AlertKind::RouteMissing,
-        &format!("{} {what}, and takes none of its servers", about.name()),
+        &format!("{} {cause}, and takes none of its servers", target.name()),
         remedy,
     ))
 }
 
 /// The alert about a network that is not joined between hosts. Only servers of one customer count,
 /// since those of different customers may not need to reach each other.
-fn split(shown: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
+fn split(hosting: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
     let mut running = Vec::from_iter(
-        shown
+        hosting
             .compute
             .servers_on(network)
             .filter(|server| server.is_on),
     );
     running.sort_by_key(|server| (&server.profile.customer, server.place.host));
-    let is_parted = |[one, other]: &&[&Server; 2]| {
-        one.profile.customer == other.profile.customer && one.place.host != other.place.host
+    let is_split = |[first, second]: &&[&Server; 2]| {
+        first.profile.customer == second.profile.customer && first.place.host != second.place.host
     };
-    let [one, other] = running.array_windows().find(is_parted)?;
+    let [first, second] = running.array_windows().find(is_split)?;
     let text = format!(
         "{} does not reach {}, since the network {} ends at each host",
-        one.profile.name, other.profile.name, network.name
+        first.profile.name, second.profile.name, network.name
     );
     let remedy = format!(
         "`palisade network set {} --span on` joins the hosts",
         network.name
     );
-    Some(AlertTarget::server(one).alert(AlertKind::NetworkSplit, &text, &remedy))
+    Some(AlertTarget::server(first).alert(AlertKind::NetworkSplit, &text, &remedy))
 }

@@ -13,15 +13,15 @@ const POOL_FAULTS: [AlertKind; 3] = [
     AlertKind::PoolReadOnly,
 ];
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    for server in shown.compute.servers() {
-        let about = AlertTarget::server(server);
-        failure(shown, server, &about, findings);
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    for server in hosting.compute.servers() {
+        let target = AlertTarget::server(server);
+        failure(hosting, server, &target, findings);
         findings.found.extend(
             [
-                filtered_packets(shown, server, &about),
-                stranded(shown, server, &about),
-                trunks_off(server, &about),
+                filtered_packets(hosting, server, &target),
+                stranded(hosting, server, &target),
+                trunks_off(server, &target),
             ]
             .into_iter()
             .flatten(),
@@ -29,16 +29,16 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         if server.profile.address_filter() == AddressFilter::Observe
             && !server.profile.nics.is_empty()
         {
-            let name = about.name();
+            let name = target.name();
             let text = format!("{name}: spoofed addresses are only observed");
             let remedy = "`palisade server set NAME --address-filter on` drops them";
             findings
                 .found
-                .push(about.alert(AlertKind::FilterObserved, &text, remedy));
+                .push(target.alert(AlertKind::FilterObserved, &text, remedy));
         }
     }
-    for host in hosts_for_servers(shown.views) {
-        for room in shown
+    for host in hosts_for_servers(hosting.views) {
+        for pool_space in hosting
             .compute
             .capacity_of(host)
             .iter()
@@ -46,49 +46,51 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         {
             let place = PoolRef {
                 host,
-                pool: room.pool.clone(),
+                pool: pool_space.pool.clone(),
             };
-            if shown.compute.is_nearly_full(&place) {
-                findings.add(full_pool(shown, &place), has_pool_fault(shown, &place));
+            if hosting.compute.is_nearly_full(&place) {
+                findings.add(full_pool(hosting, &place), has_pool_fault(hosting, &place));
             }
         }
     }
 }
 
 /// Whether a pool's host has recorded that it is gone or read-only.
-pub(super) fn has_pool_fault(shown: Hosting<'_>, place: &PoolRef) -> bool {
+pub(super) fn has_pool_fault(hosting: Hosting<'_>, place: &PoolRef) -> bool {
     is_open(
-        shown.views,
+        hosting.views,
         &AlertTarget::pool(place.host, &place.pool),
         &POOL_FAULTS,
     )
 }
 
-fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &mut Findings) {
-    let state = shown.compute.state_of(server);
+fn failure(hosting: Hosting<'_>, server: &Server, target: &AlertTarget, findings: &mut Findings) {
+    let state = hosting.compute.state_of(server);
     let (Condition::Failed(problem), ServerPhase::Failed) = (&server.condition.0, state) else {
         // A new attempt to start the server does not end the alert yet.
         if state == ServerPhase::Starting {
-            findings.undecided.insert(about.id(AlertKind::ServerFailed));
+            findings
+                .undecided
+                .insert(target.id(AlertKind::ServerFailed));
         }
         return;
     };
     if is_open(
-        shown.views,
-        about,
+        hosting.views,
+        target,
         &[AlertKind::ServerPaused, AlertKind::ServerKeepsEnding],
     ) {
         return;
     }
-    let name = about.name();
+    let name = target.name();
     let remedy = format!("`palisade server show {name}` has more; its host tries again by itself");
-    let alert = about.alert(
+    let alert = target.alert(
         AlertKind::ServerFailed,
         &format!("{name} has failed"),
         &remedy,
     );
     let is_explained =
-        !is_working(shown, server.place.host) || has_pool_fault(shown, &server.place);
+        !is_working(hosting, server.place.host) || has_pool_fault(hosting, &server.place);
     findings.add(
         Alert {
             since: server.condition.1,
@@ -99,58 +101,61 @@ fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &
 }
 
 /// The alert about a server whose host was removed, as happens when a new cluster is forced.
-fn stranded(shown: Hosting<'_>, server: &Server, about: &AlertTarget) -> Option<Alert> {
-    (server.is_on && shown.compute.is_removed(server.place.host)).then(|| {
-        let name = about.name();
-        let host = shown.host_name(server.place.host);
-        let remedy = match shown.compute.best_recovery(server) {
+fn stranded(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
+    (server.is_on && hosting.compute.is_removed(server.place.host)).then(|| {
+        let name = target.name();
+        let host = hosting.host_name(server.place.host);
+        let remedy = match hosting.compute.best_recovery(server) {
             Some(_) => format!("keep {host} switched off, and run `palisade server takeover --all-of {host} --force --i-know-the-source-is-off`"),
             None => format!("it has no recovery point; run `palisade server remove {name}` and `palisade backup restore {name}`, or take it over at a site"),
         };
-        about.alert(AlertKind::ServerStranded, &format!("{name} runs nowhere, since its host {host} was removed"), &remedy)
+        target.alert(AlertKind::ServerStranded, &format!("{name} runs nowhere, since its host {host} was removed"), &remedy)
     })
 }
 
-fn trunks_off(server: &Server, about: &AlertTarget) -> Option<Alert> {
+fn trunks_off(server: &Server, target: &AlertTarget) -> Option<Alert> {
     (server.is_on && !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::Off).then(|| {
-        let name = about.name();
+        let name = target.name();
         let text = format!(
             "{name}: its trunks are off, so it registers at no carrier and calls only its own phones"
         );
         let remedy =
             format!("once no other server uses its accounts, run `palisade server set {name} --trunks on`");
-        about.alert(AlertKind::TrunksOff, &text, &remedy)
+        target.alert(AlertKind::TrunksOff, &text, &remedy)
     })
 }
 
-fn filtered_packets(shown: Hosting<'_>, server: &Server, about: &AlertTarget) -> Option<Alert> {
-    let mut packets = shown.compute.filtered_packets(server);
+fn filtered_packets(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
+    let mut packets = hosting.compute.filtered_packets(server);
     let first = packets.next()?;
-    let drops =
+    let is_dropped =
         server.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
-    let name = about.name();
-    let verb = if drops { "drops" } else { "would drop" };
-    let more = packets.next().map_or("", |_| ", and others");
+    let name = target.name();
+    let verb = if is_dropped { "drops" } else { "would drop" };
+    let others_suffix = packets.next().map_or("", |_| ", and others");
     let filter = if first.is_of_guard() {
         "host"
     } else {
         "anti-spoofing filter"
     };
-    let text = format!("{name}: its {filter} {verb} {}{more}", filtered_text(first));
-    Some(about.alert(
+    let text = format!(
+        "{name}: its {filter} {verb} {}{others_suffix}",
+        filtered_text(first)
+    );
+    Some(target.alert(
         AlertKind::PacketsFiltered,
         &text,
         &format!("`palisade server show {name}` shows how to allow them"),
     ))
 }
 
-fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
-    let host = shown.host_name(place.host);
+fn full_pool(hosting: Hosting<'_>, place: &PoolRef) -> Alert {
+    let host = hosting.host_name(place.host);
     let pool = &place.pool;
     let text = format!("{host}: the pool {pool} is nearly full");
-    let remedy = if shown.compute.is_shared(place) {
+    let remedy = if hosting.compute.is_shared(place) {
         "Ceph has little room; see `ceph df`, and add disks or delete snapshots".to_owned()
-    } else if shown
+    } else if hosting
         .compute
         .pool(place)
         .is_some_and(|pool| pool.kind == StoreKind::Qcow2)
@@ -165,7 +170,7 @@ fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
         AlertTarget::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
     with_servers(
         alert,
-        shown
+        hosting
             .compute
             .servers()
             .filter(|server| server.place == *place),

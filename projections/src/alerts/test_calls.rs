@@ -5,18 +5,18 @@ use log_format::event::TestCallOccasion;
 use super::{AlertKind, AlertTarget, Findings};
 use crate::read::Hosting;
 
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let compute = shown.compute;
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    let compute = hosting.compute;
     for server in compute.servers().filter(|server| server.is_on) {
         let Some(failed) = compute.test_calls(server.id).failure() else {
             continue;
         };
-        let about = AlertTarget::server(server);
-        if shown
+        let target = AlertTarget::server(server);
+        if hosting
             .views
             .mail
             .alerts
-            .is_dismissed_since(&about.id(AlertKind::TestCallFailed), failed.at)
+            .is_dismissed_since(&target.id(AlertKind::TestCallFailed), failed.at)
         {
             continue;
         }
@@ -36,7 +36,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
                  if it has no echo number, add `--off`"
             )
         };
-        let alert = about.alert(AlertKind::TestCallFailed, &text, &remedy);
-        findings.add(alert, compute.is_test_call_overtaken(server, shown.now));
+        let alert = target.alert(AlertKind::TestCallFailed, &text, &remedy);
+        findings.add(alert, compute.is_test_call_overtaken(server, hosting.now));
     }
 }

@@ -57,7 +57,7 @@ impl Findings {
         warning: Alert,
         alert: Alert,
     ) {
-        let near = if log.get(&warning.id).is_some() {
+        let near_percent = if log.get(&warning.id).is_some() {
             NEAR_LIMIT_PERCENT.1
         } else {
             NEAR_LIMIT_PERCENT.0
@@ -65,7 +65,7 @@ impl Findings {
         if is_at_limit {
             self.undecided.insert(warning.id);
             self.found.push(alert);
-        } else if usage.reaches(near) {
+        } else if usage.reaches(near_percent) {
             self.found.push(warning);
         }
     }
@@ -103,22 +103,22 @@ impl Tracker {
     /// Compares one poll's findings with the log's alerts. A change is returned again until the log
     /// has recorded it.
     pub fn changes(&mut self, findings: &Findings, log: &Alerts, now: Timestamp) -> Changes {
-        let before = std::mem::take(&mut self.found);
+        let previous = std::mem::take(&mut self.found);
         let mut waiting = Vec::new();
         for alert in &findings.found {
             let patience = AlertKind::of(alert)
                 .and_then(AlertKind::patience)
                 .unwrap_or(self.set_up_patience);
-            let (first, mut due) = before
+            let (first_found_at, mut due) = previous
                 .get(&alert.id)
                 .copied()
                 .unwrap_or((now, now.after(patience)));
             if findings.explained.contains(&alert.id) {
                 due = due.max(now.after(PATIENCE_AFTER_CAUSE));
             } else if log.is_unrecorded(alert, now) {
-                waiting.push((alert, first, due));
+                waiting.push((alert, first_found_at, due));
             }
-            self.found.insert(alert.id.clone(), (first, due));
+            self.found.insert(alert.id.clone(), (first_found_at, due));
         }
         let due = BTreeSet::from_iter(
             waiting
@@ -128,27 +128,27 @@ impl Tracker {
         );
         // Problems of one kind that are due soon after each other mostly have one cause, so they
         // share a mail.
-        let begin = |(alert, first, time): &(&Alert, Timestamp, Timestamp)| {
+        let begin = |(alert, first_found_at, due_at): &(&Alert, Timestamp, Timestamp)| {
             let since = if alert.since == Timestamp::ZERO {
-                *first
+                *first_found_at
             } else {
                 alert.since
             };
-            (due.contains(&alert.kind) && time.since(now) <= TOGETHER).then(|| Alert {
+            (due.contains(&alert.kind) && due_at.since(now) <= TOGETHER).then(|| Alert {
                 since,
                 reporter: self.reporter,
                 ..(*alert).clone()
             })
         };
         let mut raised = Vec::from_iter(waiting.iter().filter_map(begin));
-        let before = std::mem::take(&mut self.gone);
+        let previous = std::mem::take(&mut self.gone);
         let mut ended = Vec::new();
         let is_own = |alert: &&Alert| {
             alert.reporter == self.reporter || findings.adopted.contains(&alert.id)
         };
         for alert in log.open().map(|open| &open.alert).filter(is_own) {
             if !self.found.contains_key(&alert.id) && !findings.undecided.contains(&alert.id) {
-                let since = before.get(&alert.id).copied().unwrap_or(now);
+                let since = previous.get(&alert.id).copied().unwrap_or(now);
                 self.gone.insert(alert.id.clone(), since);
                 if !is_flapping(log, &alert.id, now) || now.since(since) >= CALM_AFTER_FLAPPING {
                     ended.push(alert.clone());

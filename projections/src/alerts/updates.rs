@@ -9,11 +9,11 @@ use crate::read::Hosting;
 use crate::times::DAY;
 
 /// An alert stays open for a day, or until a later update of the server reaches its command.
-pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let compute = shown.compute;
-    let mut judged = BTreeSet::new();
+pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+    let compute = hosting.compute;
+    let mut seen_servers = BTreeSet::new();
     let recent = compute.batches().rev().filter(|batch| {
-        batch.update.is_some() && batch.ended_at.is_none_or(|at| shown.now.since(at) < DAY)
+        batch.update.is_some() && batch.ended_at.is_none_or(|at| hosting.now.since(at) < DAY)
     });
     for (batch, item) in
         recent.flat_map(|batch| batch.items.values().map(move |item| (batch, item)))
@@ -28,22 +28,22 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
             continue;
         };
         let is_newest =
-            !matches!(item.state, BatchItemState::Running(_)) && judged.insert(item.server);
+            !matches!(item.state, BatchItemState::Running(_)) && seen_servers.insert(item.server);
         let (true, BatchItemState::Failed(problem)) = (is_newest, &item.state) else {
             continue;
         };
-        let about = AlertTarget::server(server);
-        if shown
+        let target = AlertTarget::server(server);
+        if hosting
             .views
             .mail
             .alerts
-            .is_dismissed_since(&about.id(AlertKind::UpdateFailed), batch.started_at)
+            .is_dismissed_since(&target.id(AlertKind::UpdateFailed), batch.started_at)
         {
             continue;
         }
         let name = &server.profile.name;
         let id = batch.order.batch.to_string();
-        findings.found.push(about.alert(
+        findings.found.push(target.alert(
             AlertKind::UpdateFailed,
             &format!("the update of {name} has failed: {problem}"),
             &format!("its batch has stopped; `palisade server updates {id:.8} --output {name}` shows what was printed"),

@@ -61,12 +61,12 @@ impl Carried {
         let at = carried.time_for_readers(recovered_at);
         let is_present =
             |name: &String| accounts.has_customer(name) && accounts.customer_since(name) <= at;
-        let named = customers(
+        let record_customers = customers(
             &carried.envelope,
             main,
             &Author::of(&carried.envelope, main),
         );
-        carried.is_of_present_customers = named.iter().all(is_present);
+        carried.is_of_present_customers = record_customers.iter().all(is_present);
         Some(carried)
     }
 

@@ -52,17 +52,17 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
     let Some(audited) = audited(kind) else {
         return Vec::new();
     };
-    let all: Vec<Change> = event.fields().iter().map(Change::of_field).collect();
-    let is_named =
+    let all_fields: Vec<Change> = event.fields().iter().map(Change::of_field).collect();
+    let is_author_or_target =
         |field: &str| field == "by" || audited.targets.iter().any(|(name, _)| *name == field);
-    let fields = all
+    let fields = all_fields
         .iter()
-        .filter(|change| !is_named(&change.field))
+        .filter(|change| !is_author_or_target(&change.field))
         .cloned();
-    let beside_user = fields
+    let non_user_fields = fields
         .clone()
         .filter(|change| !PERSON.contains(&change.field.as_str()));
-    let mut states = all.split(|change| change.field == "state");
+    let mut states = all_fields.split(|change| change.field == "state");
     let hidden = |field| Change::to(field, HIDDEN.to_owned());
     match account(event) {
         Some(AccountEvent::UserChanged(_)) => differences(states.nth(1), states.next()),
@@ -73,14 +73,16 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         Some(AccountEvent::UserRemoved(_) | AccountEvent::RoleRemoved(_)) => {
             fields.map(Change::reversed).collect()
         }
-        Some(AccountEvent::PasswordSet(_)) => beside_user.chain([hidden("password")]).collect(),
+        Some(AccountEvent::PasswordSet(_)) => non_user_fields.chain([hidden("password")]).collect(),
         Some(AccountEvent::TotpEnrolled(_)) => {
-            beside_user.chain([hidden("second_factor")]).collect()
+            non_user_fields.chain([hidden("second_factor")]).collect()
         }
         Some(AccountEvent::TotpRemoved(_)) => vec![hidden("second_factor").reversed()],
-        Some(AccountEvent::AuditRetentionSet(_)) => differences(all.get(1..), all.get(..1)),
+        Some(AccountEvent::AuditRetentionSet(_)) => {
+            differences(all_fields.get(1..), all_fields.get(..1))
+        }
         Some(AccountEvent::RequestNoted(_)) => Vec::new(),
-        Some(_) => beside_user.collect(),
+        Some(_) => non_user_fields.collect(),
         None if matches!(kind, Kind::MailServerSet | Kind::NotificationsSet) => {
             let has_password =
                 matches!(mail(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
@@ -94,7 +96,7 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         None if matches!(event, Event::Compute(_)) => {
             fields.filter(|change| change.field != "id").collect()
         }
-        None if mail(event).is_some() => beside_user.collect(),
+        None if mail(event).is_some() => non_user_fields.collect(),
         None if kind == Kind::SettingsChanged => fields.map(by_rule).collect(),
         None if kind == Kind::AddressReleased => {
             let state = Change {

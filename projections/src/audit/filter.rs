@@ -67,8 +67,8 @@ impl Reader {
     }
 
     fn sees(&self, customers: &[String], at: Timestamp) -> bool {
-        let has = |name| self.0.get(name).is_some_and(|since| *since <= at);
-        !customers.is_empty() && customers.iter().all(has)
+        let has_customer = |name| self.0.get(name).is_some_and(|since| *since <= at);
+        !customers.is_empty() && customers.iter().all(has_customer)
     }
 }
 
@@ -119,14 +119,16 @@ impl Filter {
         }
         let author = Author::of(envelope, main);
         let is_mentioned = match &self.search_terms {
-            Some(SearchTerm::Network(asked)) => networks(envelope, &author)
-                .iter()
-                .any(|network| asked.contains(network) || network.contains(asked)),
+            Some(SearchTerm::Network(searched_network)) => {
+                networks(envelope, &author).iter().any(|network| {
+                    searched_network.contains(network) || network.contains(searched_network)
+                })
+            }
             Some(SearchTerm::Text(_)) | None => true,
         };
-        let is_about = |of: &WantedSubject| {
-            let WantedSubject::Customer(name) = of else {
-                return events(envelope).any(|event| of.is_in(event));
+        let is_about = |subject: &WantedSubject| {
+            let WantedSubject::Customer(name) = subject else {
+                return events(envelope).any(|event| subject.is_in(event));
             };
             // These records may be handed to the customer, who must not learn of the provider's
             // notes.

@@ -144,14 +144,15 @@ impl Record {
     ) -> Option<Self> {
         let main = main_event(envelope)?;
         let author = Author::of(envelope, main);
-        let is_told = |event: &&Event| is_audited(event) && event.kind() != Kind::ChangeRequested;
-        let mut told: Vec<&Event> = events(envelope).filter(is_told).collect();
-        told.sort_by_key(|event| event.kind() != main.kind());
-        let mut seen = BTreeSet::new();
-        let targets = told
+        let is_described =
+            |event: &&Event| is_audited(event) && event.kind() != Kind::ChangeRequested;
+        let mut described_events: Vec<&Event> = events(envelope).filter(is_described).collect();
+        described_events.sort_by_key(|event| event.kind() != main.kind());
+        let mut seen_targets = BTreeSet::new();
+        let targets = described_events
             .iter()
             .flat_map(|event| targets(event))
-            .filter(|target| seen.insert(target.clone()));
+            .filter(|target| seen_targets.insert(target.clone()));
         let mut record = Self {
             seq,
             at: envelope.accepted_at,
@@ -161,7 +162,7 @@ impl Record {
                 .map(|row| row.name.visible())
                 .unwrap_or_default(),
             action: action(main),
-            sentence: sentence(&told, hosts),
+            sentence: sentence(&described_events, hosts),
             actor: author.who(),
             source: author.source.map(|source| source.to_string()),
             request: author
@@ -175,8 +176,9 @@ impl Record {
             http_status: None,
             error_code: None,
         };
-        told.retain(|event| event.kind() == main.kind() || event.kind() != Kind::SessionsEnded);
-        record.changes = changes(seq, &told, values);
+        described_events
+            .retain(|event| event.kind() == main.kind() || event.kind() != Kind::SessionsEnded);
+        record.changes = changes(seq, &described_events, values);
         if record.targets.is_empty()
             && let Some(request) = &record.request
         {
@@ -226,6 +228,7 @@ impl Record {
             .changes
             .iter()
             .map(|change| 96 + length(&change.before) + length(&change.after));
+        // Rough allowances for the JSON around the texts, per record and per target.
         512 + self.sentence.len() + 64 * self.targets.len() + changes.sum::<usize>()
     }
 }
@@ -260,16 +263,16 @@ fn note(event: &Event) -> Option<&RequestNoted> {
     }
 }
 
-fn sentence(told: &[&Event], hosts: &HostsView) -> String {
-    let first = told
+fn sentence(events: &[&Event], hosts: &HostsView) -> String {
+    let first_sentences = events
         .iter()
         .take(MAX_SENTENCES)
         .map(|event| hosts.describe(event));
-    let first = first.collect::<Vec<_>>().join(" ");
-    match told.len() {
+    let first_sentences = first_sentences.collect::<Vec<_>>().join(" ");
+    match events.len() {
         0 => "The request was accepted and changed nothing.".to_owned(),
-        1..=MAX_SENTENCES => first,
-        all => format!("{first} And {} more.", all - MAX_SENTENCES),
+        1..=MAX_SENTENCES => first_sentences,
+        count => format!("{first_sentences} And {} more.", count - MAX_SENTENCES),
     }
 }
 
@@ -282,6 +285,7 @@ fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
     let mut by_event: Vec<_> = by_event
         .filter(|(_, changes)| !changes.is_empty())
         .collect();
+    // With `==` as the order, `is_sorted_by` tests whether all items are equal.
     if by_event.is_sorted_by(|(_, one), (_, next)| one == next) {
         return by_event
             .pop()
@@ -289,11 +293,16 @@ fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
             .unwrap_or_default();
     }
     let name = |event| targets(event).into_iter().next().map(|target| target.name);
-    let has_several = !by_event.is_sorted_by(|(one, _), (next, _)| name(*one) == name(*next));
+    let has_several_targets =
+        !by_event.is_sorted_by(|(one, _), (next, _)| name(*one) == name(*next));
     let named = by_event.into_iter().flat_map(|(event, changes)| {
-        let of = if has_several { name(event) } else { None };
+        let target_name = if has_several_targets {
+            name(event)
+        } else {
+            None
+        };
         changes.into_iter().map(move |change| Change {
-            of: of.clone(),
+            of: target_name.clone(),
             ..change
         })
     });
@@ -335,11 +344,11 @@ fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
             .map(|user| user.customers.clone())
             .unwrap_or_default()
     };
-    let both = |one: &[String], other: &[String]| match one.is_empty() || other.is_empty() {
+    let union = |left: &[String], right: &[String]| match left.is_empty() || right.is_empty() {
         true => Vec::new(),
-        false => one
+        false => left
             .iter()
-            .chain(other)
+            .chain(right)
             .cloned()
             .collect::<BTreeSet<_>>()
             .into_iter()
@@ -381,14 +390,14 @@ fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
         AccountEvent::CustomerResumed(event) => vec![event.customer.clone()],
         AccountEvent::RoleDefined(event) => {
             let before = event.before.as_ref().unwrap_or(&event.role);
-            both(
+            union(
                 std::slice::from_ref(&before.customer),
                 std::slice::from_ref(&event.role.customer),
             )
         }
         AccountEvent::RoleRemoved(event) => vec![event.role.customer.clone()],
         AccountEvent::UserCreated(event) => event.profile.customers.clone(),
-        AccountEvent::UserChanged(event) => both(&event.before.customers, &event.after.customers),
+        AccountEvent::UserChanged(event) => union(&event.before.customers, &event.after.customers),
         AccountEvent::UserRemoved(event) => event.user.customers.clone(),
         AccountEvent::PasswordLinkIssued(event) => event.user.customers.clone(),
         AccountEvent::PasswordSet(event) => event.user.customers.clone(),

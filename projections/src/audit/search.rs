@@ -178,30 +178,34 @@ impl Index {
             sealed_upto: sealed_upto(log),
             as_of: log.last(),
         };
-        let mut read = 0;
-        let mut noted = 0;
+        let mut entries_read = 0;
+        let mut entries_read_for_values = 0;
         let mut bytes = 0;
-        let mut reached = Timestamp::MAX;
-        let wanted = query.from..=query.upto.min(log.last());
+        let mut reached_time = Timestamp::MAX;
+        let wanted_range = query.from..=query.upto.min(log.last());
         for span in in_order(Span::all(log, query.from, query.upto), query.order) {
             let is_backwards = query.order == SortOrder::Descending;
             // A client's next request has `next` instead of its time limit, so a call must not end
             // before it reaches that time.
-            let is_late = is_backwards
+            let is_after_time_limit = is_backwards
                 && query.filter.until.is_some_and(|until| {
                     until
                         < span
                             .seal
-                            .map_or(reached, |seal| seal.last_accepted.min(reached))
+                            .map_or(reached_time, |seal| seal.last_accepted.min(reached_time))
                 });
-            let most = if is_late { u64::MAX } else { MAX_READ };
+            let read_limit = if is_after_time_limit {
+                u64::MAX
+            } else {
+                MAX_READ
+            };
             if is_backwards && self.may_fit(&span, &query.filter) {
-                self.summarise_upto(log, &span, &mut read, most)?;
+                self.summarise_upto(log, &span, &mut entries_read, read_limit)?;
             }
             if !self.may_fit(&span, &query.filter) {
                 continue;
             }
-            if most <= read {
+            if read_limit <= entries_read {
                 let next = if is_backwards {
                     span.last.min(query.upto)
                 } else {
@@ -212,15 +216,15 @@ impl Index {
                     ..found
                 });
             }
-            let passed = if is_backwards && let Some(seal) = span.seal {
+            let skipped_entries = if is_backwards && let Some(seal) = span.seal {
                 span.first.get() - seal.first.index.get()
             } else {
                 0
             };
-            read += passed + span.cost();
+            entries_read += skipped_entries + span.cost();
             for (seq, mut envelope) in in_order(self.read(log, &span)?, query.order) {
-                reached = envelope.accepted_at;
-                if !wanted.contains(&seq) || !query.filter.fits_entry(&envelope) {
+                reached_time = envelope.accepted_at;
+                if !wanted_range.contains(&seq) || !query.filter.fits_entry(&envelope) {
                     continue;
                 }
                 query.filter.hide(&mut envelope);
@@ -239,7 +243,7 @@ impl Index {
                     });
                 }
                 if self.noted < seq && Values::are_needed(&envelope) {
-                    self.note_upto(log, span.last, &mut noted)?;
+                    self.note_upto(log, span.last, &mut entries_read_for_values)?;
                     if self.noted < seq {
                         return Ok(Found {
                             next: Some(seq),
@@ -271,8 +275,8 @@ impl Index {
         &mut self,
         log: &L,
         span: &Span<'_>,
-        read: &mut u64,
-        most: u64,
+        entries_read: &mut u64,
+        read_limit: u64,
     ) -> Result<(), L::Error> {
         let Some(seal) = span.seal.filter(|seal| span.last < seal.last.index) else {
             return Ok(());
@@ -281,10 +285,10 @@ impl Index {
             .parts()
             .take_while(|part| part.first <= span.first)
         {
-            let has_room = *read < most && self.summaries.len() < MAX_SUMMARIES;
+            let has_room = *entries_read < read_limit && self.summaries.len() < MAX_SUMMARIES;
             if has_room && !self.summaries.contains_key(&part.first) {
                 self.read(log, &part)?;
-                *read += part.cost();
+                *entries_read += part.cost();
             }
         }
         Ok(())
@@ -315,7 +319,7 @@ impl Index {
         &mut self,
         log: &L,
         upto: LogIndex,
-        read: &mut u64,
+        entries_read: &mut u64,
     ) -> Result<(), L::Error> {
         for span in Span::all(log, self.noted.next(), upto) {
             let part = span
@@ -327,8 +331,8 @@ impl Index {
                 continue;
             }
             self.read(log, &span)?;
-            *read += span.cost();
-            if *read >= MAX_READ {
+            *entries_read += span.cost();
+            if *entries_read >= MAX_READ {
                 break;
             }
         }

@@ -72,10 +72,10 @@ impl Summary {
                 hashes.insert(hash(Key::Network(network.trunc())));
             }
         }
-        let count = (hashes.len() * BITS_PER_KEY / 64).clamp(WORDS.0, WORDS.1);
-        let mut words = vec![0; count];
-        for (place, bit) in hashes.into_iter().flat_map(|hash| probes(hash, count)) {
-            if let Some(word) = words.get_mut(place) {
+        let word_count = (hashes.len() * BITS_PER_KEY / 64).clamp(WORDS.0, WORDS.1);
+        let mut words = vec![0; word_count];
+        for (word_index, bit) in hashes.into_iter().flat_map(|hash| probes(hash, word_count)) {
+            if let Some(word) = words.get_mut(word_index) {
                 *word |= bit;
             }
         }
@@ -90,12 +90,14 @@ impl Summary {
     /// Whether a record of the chapter may match.
     pub(super) fn may_fit(&self, filter: &Filter) -> bool {
         let is_mentioned = match &filter.search_terms {
-            Some(SearchTerm::Network(asked)) if asked.prefix_len() == asked.max_prefix_len() => {
-                let mut around = self
+            Some(SearchTerm::Network(searched_network))
+                if searched_network.prefix_len() == searched_network.max_prefix_len() =>
+            {
+                let mut enclosing_networks = self
                     .lengths
                     .iter()
-                    .filter_map(|length| IpNet::new(asked.addr(), *length).ok());
-                around.any(|network| self.may_have(Key::Network(network.trunc())))
+                    .filter_map(|length| IpNet::new(searched_network.addr(), *length).ok());
+                enclosing_networks.any(|network| self.may_have(Key::Network(network.trunc())))
             }
             Some(_) | None => true,
         };
@@ -122,7 +124,11 @@ impl Summary {
 
     fn may_have(&self, key: Key<'_>) -> bool {
         let mut probes = probes(hash(key), self.words.len());
-        probes.all(|(place, bit)| self.words.get(place).is_some_and(|word| word & bit != 0))
+        probes.all(|(word_index, bit)| {
+            self.words
+                .get(word_index)
+                .is_some_and(|word| word & bit != 0)
+        })
     }
 }
 
@@ -133,7 +139,7 @@ fn hash(key: Key<'_>) -> u64 {
 }
 
 /// The filter positions of a hash, each as a word and a bit in that word.
-fn probes(hash: u64, words: usize) -> impl Iterator<Item = (usize, u64)> {
+fn probes(hash: u64, word_count: usize) -> impl Iterator<Item = (usize, u64)> {
     let bits = (0..PROBES).map(move |probe| hash.wrapping_add(probe * (hash >> 32 | 1)));
-    bits.map(move |bit| ((bit / 64) as usize % words, 1 << (bit % 64)))
+    bits.map(move |bit| ((bit / 64) as usize % word_count, 1 << (bit % 64)))
 }

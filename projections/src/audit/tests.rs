@@ -30,7 +30,7 @@ fn an_unblock_by_token_names_the_token_and_its_owner() {
         token_name: Some("night\nshift".into()),
         request: None,
     };
-    let asked = vec![
+    let request_events = vec![
         ChangeRequested {
             by: ada(),
             credential,
@@ -38,7 +38,7 @@ fn an_unblock_by_token_names_the_token_and_its_owner() {
         .into(),
         caller.into(),
     ];
-    let record = last_record(vec![[vec![unblocked(1)], asked.clone()].concat()]);
+    let record = last_record(vec![[vec![unblocked(1)], request_events.clone()].concat()]);
     let expected = Who {
         kind: WhoKind::Token,
         user_id: Some(person().id.to_string()),
@@ -59,7 +59,7 @@ fn an_unblock_by_token_names_the_token_and_its_owner() {
             name: "198.18.0.1".into()
         }]
     );
-    let idle = last_record(vec![asked]);
+    let idle = last_record(vec![request_events]);
     assert_eq!(
         (idle.action, idle.customers),
         ("request.no-change", person().customers)
@@ -290,7 +290,7 @@ fn check_pages(log: &Sparse) {
 fn a_search_among_ten_million_entries_reads_few_chapters() {
     let log = Sparse::of(611);
     let mut index = Index::default();
-    let mut check = |filter: Filter, records: usize, most_reads: usize| {
+    let mut check = |filter: Filter, records: usize, max_reads: usize| {
         log.reads.set(0);
         assert_eq!(
             log.search(&mut index, Query::onwards(LogIndex::new(1), filter))
@@ -298,12 +298,12 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
             records
         );
         assert!(
-            log.reads.get() <= most_reads,
+            log.reads.get() <= max_reads,
             "{} spans were read",
             log.reads.get()
         );
     };
-    let about = |text| Filter {
+    let filter_for = |text| Filter {
         search_terms: Some(SearchTerm::parse(text)),
         ..Filter::default()
     };
@@ -313,14 +313,14 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
         Filter {
             since,
             until: Some(until),
-            ..about("198.18.0.9")
+            ..filter_for("198.18.0.9")
         },
         2,
         8,
     );
-    check(about("198.18.0.9"), 2, 612);
-    check(about("198.18.1.9"), 1, 8);
-    check(about("192.0.2.77"), 1, 8);
+    check(filter_for("198.18.0.9"), 2, 612);
+    check(filter_for("198.18.1.9"), 1, 8);
+    check(filter_for("192.0.2.77"), 1, 8);
     check(
         Filter {
             user: Some("ada@example.net".into()),
@@ -332,7 +332,7 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
     check(
         Filter {
             is_without_automatic: true,
-            ..about("UNBLOCK")
+            ..filter_for("UNBLOCK")
         },
         1,
         8,
@@ -345,7 +345,7 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
         0,
         8,
     );
-    check(about("198.18.1.0/24"), 256, 612);
+    check(filter_for("198.18.1.0/24"), 256, 612);
 }
 
 #[test]
@@ -386,7 +386,7 @@ fn a_quiet_customer_reads_no_chapter_of_others() {
         reader: Reader::of(&accounts.rights_of(&user, None), &accounts),
         ..Filter::default()
     };
-    for most_reads in [41, 4] {
+    for max_reads in [41, 4] {
         log.reads.set(0);
         assert_eq!(
             log.search(&mut index, Query::onwards(LogIndex::new(1), filter.clone()))
@@ -394,7 +394,7 @@ fn a_quiet_customer_reads_no_chapter_of_others() {
             1
         );
         assert!(
-            log.reads.get() <= most_reads,
+            log.reads.get() <= max_reads,
             "{} spans were read",
             log.reads.get()
         );
@@ -517,11 +517,15 @@ fn last_record(entries: Vec<Vec<Event>>) -> Record {
 
 fn changes(record: &Record) -> String {
     let shown = |value: &Option<String>| value.clone().unwrap_or("-".into());
-    let each = record
-        .changes
-        .iter()
-        .map(|one| format!("{} {}>{}", one.field, shown(&one.before), shown(&one.after)));
-    each.collect::<Vec<_>>().join("; ")
+    let lines = record.changes.iter().map(|change| {
+        format!(
+            "{} {}>{}",
+            change.field,
+            shown(&change.before),
+            shown(&change.after)
+        )
+    });
+    lines.collect::<Vec<_>>().join("; ")
 }
 
 fn envelope(second: u64, events: Vec<Event>) -> Envelope {

@@ -65,9 +65,9 @@ impl Values {
     pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
         let envelope = original(envelope);
         // A removal ends the quotas of a customer.
-        let noted = events(&envelope)
+        let tracked_events = events(&envelope)
             .filter(|event| is_followed(event) || event.kind() == Kind::CustomerRemoved);
-        for event in noted {
+        for event in tracked_events {
             self.note_event(index, event);
         }
     }
@@ -90,11 +90,11 @@ impl Values {
             self.full_at = Some(self.full_at.map_or(index, |full| full.min(index)));
             return;
         }
-        let set = changes(event)
+        let new_values = changes(event)
             .into_iter()
             .filter(|change| change.field != "on_trial_until");
         let state = self.states.entry((target, index)).or_default();
-        state.extend(set.filter_map(|change| Some((change.field, change.after?))));
+        state.extend(new_values.filter_map(|change| Some((change.field, change.after?))));
     }
 
     /// Whether an entry's record needs the values from all earlier entries.
@@ -120,8 +120,8 @@ impl Values {
             .map(|(_, state)| state)
             .take_while(|state| !state.is_empty());
         if changes.is_empty() {
-            let gone = earlier.clone().next().into_iter().flat_map(State::keys);
-            changes.extend(gone.map(|field| Change {
+            let removed_fields = earlier.clone().next().into_iter().flat_map(State::keys);
+            changes.extend(removed_fields.map(|field| Change {
                 after: None,
                 ..Change::to(field, String::new())
             }));

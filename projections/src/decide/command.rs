@@ -339,17 +339,17 @@ const fn is_about_an_attempt(event: &MailEvent) -> bool {
 
 impl CommandBody {
     /// The command that asks for an event about users, roles, customers or tokens.
-    pub fn account(wanted: impl Into<AccountEvent>) -> Self {
-        Self::Account(Box::new(wanted.into()))
+    pub fn account(event: impl Into<AccountEvent>) -> Self {
+        Self::Account(Box::new(event.into()))
     }
 
     /// The command that asks for an event about mail or the outbox.
-    pub fn mail(wanted: impl Into<MailEvent>) -> Self {
-        Self::Mail(Box::new(wanted.into()))
+    pub fn mail(event: impl Into<MailEvent>) -> Self {
+        Self::Mail(Box::new(event.into()))
     }
 
-    pub fn compute(asked: ComputeCommand) -> Self {
-        Self::Compute(Box::new(asked))
+    pub fn compute(command: ComputeCommand) -> Self {
+        Self::Compute(Box::new(command))
     }
 
     /// The one command that makes all these changes.
@@ -484,7 +484,7 @@ impl CommandBody {
             Self::Mail(event) if is_about_an_attempt(event) || raises_full_disk_alert(event) => {
                 CommandPriority::Necessary
             }
-            Self::Compute(asked) if asked.makes_a_server() => CommandPriority::Ordinary,
+            Self::Compute(command) if command.makes_a_server() => CommandPriority::Ordinary,
             Self::Mail(_)
             | Self::Together(_)
             | Self::BlockAddress { .. }
@@ -563,14 +563,14 @@ impl Command {
     /// The events that follow from the command, or why it is refused.
     pub(super) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
-        let seen = denylist::Observer {
+        let observer = denylist::Observer {
             host: self.origin.host,
             at: self.observed_at,
         };
         let by = self.by.actor.clone();
         let at = now.log;
         match self.body.clone() {
-            CommandBody::Observe(event) => Ok(denylist::observe(model, event, id, seen, at)),
+            CommandBody::Observe(event) => Ok(denylist::observe(model, event, id, observer, at)),
             CommandBody::BlockAddress {
                 source,
                 seconds,
@@ -699,15 +699,15 @@ impl Command {
                 chapters::roll_up(model, chapter, counts)
             }
             CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
-            CommandBody::Feed(wished) => feeds::judge(&model.feeds, wished),
-            CommandBody::License(wanted) => model.license.decide(*wanted, by, at),
+            CommandBody::Feed(requested) => feeds::judge(&model.feeds, requested),
+            CommandBody::License(requested) => model.license.decide(*requested, by, at),
             CommandBody::ExpireBlocks => Ok(denylist::expire(model, at)),
             CommandBody::RecordSignIn(began) => sessions::begin(model, &self.origin, began),
             CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),
             CommandBody::EndSessions(ended) => sessions::end(model, self.origin.host, ended),
-            CommandBody::Account(wanted) => self.change_accounts(model, *wanted, now),
-            CommandBody::Mail(wanted) => super::mail::decide(model, self, *wanted, now),
-            CommandBody::Compute(asked) => super::compute::decide(model, self, *asked, now),
+            CommandBody::Account(requested) => self.change_accounts(model, *requested, now),
+            CommandBody::Mail(requested) => super::mail::decide(model, self, *requested, now),
+            CommandBody::Compute(command) => super::compute::decide(model, self, *command, now),
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
             CommandBody::Together(parts) => super::together::decide(model, self, parts, now),
@@ -735,14 +735,14 @@ impl Command {
     fn change_accounts(
         &self,
         model: &Model,
-        wanted: AccountEvent,
+        requested: AccountEvent,
         now: Times,
     ) -> Result<Vec<Event>, Rejection> {
         let mut events =
             model
                 .accounts
-                .decide(&model.sessions, &self.by, wanted.clone(), now.clock)?;
-        if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = wanted {
+                .decide(&model.sessions, &self.by, requested.clone(), now.clock)?;
+        if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = requested {
             if let Some(what) = model.compute.use_of(&customer) {
                 return Err(Refused::InUse(customer, what).into());
             }
@@ -760,6 +760,6 @@ impl Command {
 /// Whether an event raises the alert about a full disk. It must be accepted even though the disk is
 /// nearly full.
 fn raises_full_disk_alert(event: &MailEvent) -> bool {
-    let is_its = |alert| AlertKind::of(alert) == Some(AlertKind::HostDiskFull);
-    matches!(event, MailEvent::AlertsRaised(raised) if raised.alerts.iter().any(is_its))
+    let is_disk_full_alert = |alert| AlertKind::of(alert) == Some(AlertKind::HostDiskFull);
+    matches!(event, MailEvent::AlertsRaised(raised) if raised.alerts.iter().any(is_disk_full_alert))
 }

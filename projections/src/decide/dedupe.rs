@@ -122,9 +122,9 @@ impl Dedupe {
 
     /// Skips the observations up to `to`, which the host has reported as dropped.
     fn skip(&mut self, index: LogIndex, origin: &Origin, to: OriginSequence) {
-        let held = self.held(index, origin);
-        held.sequence = held.sequence.max(to);
-        held.index = index;
+        let acknowledged = self.held(index, origin);
+        acknowledged.sequence = acknowledged.sequence.max(to);
+        acknowledged.index = index;
     }
 
     fn remember(&mut self, index: LogIndex, id: CommandId, at: Timestamp) {
@@ -134,12 +134,12 @@ impl Dedupe {
     }
 
     fn acknowledge(&mut self, index: LogIndex, origin: &Origin) {
-        let held = self.held(index, origin);
-        if held.sequence.get().saturating_add(1) < origin.sequence.get() {
-            held.gaps = held.gaps.saturating_add(1);
+        let acknowledged = self.held(index, origin);
+        if acknowledged.sequence.get().saturating_add(1) < origin.sequence.get() {
+            acknowledged.gaps = acknowledged.gaps.saturating_add(1);
         }
-        held.sequence = held.sequence.max(origin.sequence);
-        held.index = index;
+        acknowledged.sequence = acknowledged.sequence.max(origin.sequence);
+        acknowledged.index = index;
     }
 
     /// The state of an origin. A new one replaces the least recently active one if there are too
@@ -150,18 +150,18 @@ impl Dedupe {
             let oldest = self
                 .origins
                 .iter()
-                .min_by_key(|(_, held)| held.index)
+                .min_by_key(|(_, acknowledged)| acknowledged.index)
                 .map(|(key, _)| *key);
             if let Some(key) = oldest {
                 self.origins.remove(&key);
             }
         }
-        let unheard = Acknowledged {
+        let initial = Acknowledged {
             sequence: OriginSequence::default(),
             index,
             gaps: 0,
         };
-        self.origins.entry(key).or_insert(unheard)
+        self.origins.entry(key).or_insert(initial)
     }
 
     fn forget(&mut self, now: Timestamp) {

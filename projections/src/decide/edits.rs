@@ -54,20 +54,20 @@ fn edited_resource(event: &Event) -> Option<String> {
         return None;
     }
     let target = main_target(event)?;
-    let named = |kind: &str| Some(format!("{kind} {}", target.name));
+    let resource_of_kind = |kind: &str| Some(format!("{kind} {}", target.name));
     match (subjects(event).first(), target.kind) {
         (_, "address") if matches!(event, Event::Denylist(_)) => Some("lists".to_owned()),
         (Some(EventSubject::Address(_)), _) => crate::subjects::named_customers(event)
             .next()
             .map(|customer| format!("lists {customer}")),
         // In the audit log, the network of a fence or a route has the target kind `name`.
-        (_, "name") => named("network"),
-        (_, kind @ ("network" | "role" | "schedule")) => named(kind),
+        (_, "name") => resource_of_kind("network"),
+        (_, kind @ ("network" | "role" | "schedule")) => resource_of_kind(kind),
         (Some(EventSubject::Server(id, _)), _) => Some(format!("server {id}")),
         (Some(EventSubject::User(id, _)), _) => Some(format!("user {id}")),
         (Some(EventSubject::Customer(name)), _) => Some(format!("customer {name}")),
         (_, "task") => None,
-        (_, kind) => named(kind),
+        (_, kind) => resource_of_kind(kind),
     }
 }
 
@@ -93,10 +93,10 @@ impl Edits {
                 edited.map(|edited_resource| (edited_resource, (index, request.id.clone()))),
             );
         }
-        for gone in
+        for removal in
             events().filter(|event| matches!(event.kind(), Kind::ServerRemoved | Kind::UserRemoved))
         {
-            edited_resource(gone).and_then(|edited_resource| self.last.remove(&edited_resource));
+            edited_resource(removal).and_then(|edited_resource| self.last.remove(&edited_resource));
         }
         if self.last.len() > MAX_EDITED {
             let mut entries = Vec::from_iter(self.last.values().map(|(at, _)| *at));
@@ -108,7 +108,7 @@ impl Edits {
 
     /// Refuses events about something that has changed since the caller read it.
     pub(super) fn check(&self, by: &Caller, events: &[Event]) -> Result<(), Refused> {
-        let Some(read) = by.read_at else {
+        let Some(read_at) = by.read_at else {
             return Ok(());
         };
         // One request may need several commands, and must not conflict with itself.
@@ -117,8 +117,8 @@ impl Edits {
         let is_changed = |edited_resource: String| {
             self.last
                 .get(&edited_resource)
-                .map_or(read < self.forgotten_upto, |(at, id)| {
-                    read < *at && !is_same_request(id)
+                .map_or(read_at < self.forgotten_upto, |(at, id)| {
+                    read_at < *at && !is_same_request(id)
                 })
         };
         if events.iter().filter_map(edited_resource).any(is_changed) {

@@ -199,8 +199,8 @@ impl Model {
             DenylistEvent::AddressDenied(event) => self.addresses.deny(event, at),
             DenylistEvent::AddressAllowed(event) => self.addresses.allow(event),
             DenylistEvent::AddressDelisted(event) => {
-                let fresh = self.addresses.delist(event, at);
-                if let Some(source) = fresh {
+                let freed_source = self.addresses.delist(event, at);
+                if let Some(source) = freed_source {
                     self.auth_failures.forget(source);
                 }
             }
@@ -232,7 +232,7 @@ impl Model {
             let until = self
                 .chapters
                 .get(cut.chapter)
-                .map(|held| held.cut_at)
+                .map(|chapter| chapter.cut_at)
                 .unwrap_or_default();
             self.forget_attackers(Erasure {
                 last: cut.last,
@@ -288,10 +288,10 @@ impl Model {
         } else {
             owner
         };
-        let never = special(address).or(owner);
-        if never.is_some() {
+        let never_blocked = special(address).or(owner);
+        if never_blocked.is_some() {
             return AddressRules {
-                never,
+                never: never_blocked,
                 ..AddressRules::default()
             };
         }
@@ -303,7 +303,7 @@ impl Model {
             allowed
         };
         AddressRules {
-            never,
+            never: never_blocked,
             allowed,
             denied: self.addresses.denial(address, DeniedBy::Person, now),
             ports: self.addresses.blocks.blocked_ports(address, port, now),
@@ -469,10 +469,12 @@ impl Model {
     /// The newest chapter on whose saved state the hosts agree. Two hosts must agree, unless only
     /// one is active.
     pub fn agreed_state(&self) -> Option<ChapterNumber> {
-        let judges = self
+        let voting_hosts = self
             .members()
             .filter(|member| member.is_active && member.role != HostRole::SensorOnly);
-        self.chapters.states.agreed_upto(judges.count().clamp(1, 2))
+        self.chapters
+            .states
+            .agreed_upto(voting_hosts.count().clamp(1, 2))
     }
 
     /// The state of a host; `None` if it never was in the cluster.

@@ -559,14 +559,16 @@ fn unprobed_in(rejection: &Rejection) -> Option<&Unprobed> {
 
 impl From<&Rejection> for Refusal {
     fn from(rejection: &Rejection) -> Self {
-        let item = if let Rejection::InBatch { place, .. } = rejection {
+        let field_prefix = if let Rejection::InBatch { place, .. } = rejection {
             format!("items[{place}].")
         } else if let Rejection::InMember { member, .. } = rejection {
             format!("{member}.")
         } else {
             String::new()
         };
-        let field = rejection.field().map(|field| format!("{item}{field}"));
+        let field = rejection
+            .field()
+            .map(|field| format!("{field_prefix}{field}"));
         let unprobed = unprobed_in(rejection).cloned().map(Box::new);
         let remedy = rejection.remedy().map(str::to_owned);
         Self {

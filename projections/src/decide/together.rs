@@ -12,7 +12,7 @@ const MAX_PARTS: usize = 16;
 /// The events of all parts, or the refusal of the first part that is refused.
 pub(super) fn decide(
     model: &Model,
-    whole: &Command,
+    command: &Command,
     parts: Vec<Part>,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
@@ -25,16 +25,16 @@ pub(super) fn decide(
     }
     let mut draft = model.clone();
     let mut all_events = Vec::new();
-    for (place, Part { member, body }) in (0_u16..).zip(parts) {
+    for (index, Part { member, body }) in (0_u16..).zip(parts) {
         // Rules derive the ids of new objects from the command's id, so each part needs its own id.
-        let id = CommandId::new(block_id(whole.id, place).get());
+        let id = CommandId::new(block_id(command.id, index).get());
         let part = Command {
             id,
             body,
-            ..whole.clone()
+            ..command.clone()
         };
         let events = decide_part(&draft, &part, now).map_err(|why| why.within(member))?;
-        let entry = whole.envelope(events.clone(), model, now.log, &mut Salt::default);
+        let entry = command.envelope(events.clone(), model, now.log, &mut Salt::default);
         draft.evolve(model.applied().next(), &entry);
         all_events.extend(events);
     }

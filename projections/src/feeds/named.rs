@@ -209,8 +209,8 @@ fn is_plausible(range: AddressRange, spared: &[IpNet]) -> bool {
 }
 
 fn is_network_plausible(network: &IpNet, spared: &[IpNet]) -> bool {
-    let meets = |other: &IpNet| other.contains(network) || network.contains(other);
-    let is_anybody = match network {
+    let overlaps = |other: &IpNet| other.contains(network) || network.contains(other);
+    let is_public = match network {
         IpNet::V4(network) => network.prefix_len() >= SHORTEST_V4 && !is_reserved(network),
         IpNet::V6(network) => {
             let (segments, length) = GLOBAL_V6;
@@ -219,7 +219,7 @@ fn is_network_plausible(network: &IpNet, spared: &[IpNet]) -> bool {
                 && global.is_ok_and(|global| global.contains(network))
         }
     };
-    is_anybody && !spared.iter().any(meets)
+    is_public && !spared.iter().any(overlaps)
 }
 
 fn is_reserved(network: &Ipv4Net) -> bool {
@@ -232,13 +232,13 @@ fn is_reserved(network: &Ipv4Net) -> bool {
 impl FeedEntries {
     /// These networks, without those that a feed may not block.
     pub fn of(networks: impl Iterator<Item = IpNet>) -> Self {
-        let mut named = Self::default();
+        let mut entries = Self::default();
         networks
             .map(canonical_network)
             .filter(|network| is_network_plausible(network, &[]))
-            .for_each(|network| named.push(network));
-        named.sort_and_remove_overlaps();
-        named
+            .for_each(|network| entries.push(network));
+        entries.sort_and_remove_overlaps();
+        entries
     }
 
     /// The number of addresses and networks.
@@ -254,11 +254,11 @@ impl FeedEntries {
     /// The entry for an address, if there is one.
     pub fn naming(&self, address: IpAddr) -> Option<IpNet> {
         let address = address.to_canonical();
-        let is_named = match address {
+        let is_listed_singly = match address {
             IpAddr::V4(address) => self.v4.binary_search(&address.to_bits()).is_ok(),
             IpAddr::V6(address) => self.v6.binary_search(&address.to_bits()).is_ok(),
         };
-        if is_named {
+        if is_listed_singly {
             return Some(IpNet::from(address));
         }
         self.before(&IpNet::from(address))
@@ -311,13 +311,13 @@ impl FeedEntries {
         v4.dedup();
         v6.sort_unstable();
         v6.dedup();
-        let holding = |address: IpAddr| {
+        let is_in_a_network = |address: IpAddr| {
             before(networks, &IpNet::from(address))
                 .is_some_and(|network| network.contains(&address))
         };
         if !networks.is_empty() {
-            v4.retain(|address| !holding(Ipv4Addr::from_bits(*address).into()));
-            v6.retain(|address| !holding(Ipv6Addr::from_bits(*address).into()));
+            v4.retain(|address| !is_in_a_network(Ipv4Addr::from_bits(*address).into()));
+            v6.retain(|address| !is_in_a_network(Ipv6Addr::from_bits(*address).into()));
         }
     }
 
@@ -326,14 +326,14 @@ impl FeedEntries {
     }
 
     fn covers_too_much(&self) -> bool {
-        let held = |bits: u8, is_of: fn(&IpNet) -> bool| -> u128 {
-            let of_family = self.networks.iter().filter(|network| is_of(network));
+        let covered_addresses = |bits: u8, is_of_family: fn(&IpNet) -> bool| -> u128 {
+            let of_family = self.networks.iter().filter(|network| is_of_family(network));
             of_family
                 .map(|network| 1_u128 << bits.saturating_sub(network.prefix_len()).min(127))
                 .sum()
         };
-        let v4 = held(32, |network| matches!(network, IpNet::V4(_)));
-        let v6 = held(128, |network| matches!(network, IpNet::V6(_)));
+        let v4 = covered_addresses(32, |network| matches!(network, IpNet::V4(_)));
+        let v6 = covered_addresses(128, |network| matches!(network, IpNet::V6(_)));
         v4 > (1_u128 << (32 - MOST_HELD)) || v6 > (1_u128 << (125 - MOST_HELD))
     }
 }
@@ -341,8 +341,8 @@ impl FeedEntries {
 /// The last network that does not begin after this one. Since networks do not overlap, no other one
 /// can contain it.
 fn before(networks: &[IpNet], network: &IpNet) -> Option<IpNet> {
-    let place = networks.partition_point(|other| other <= network);
-    networks.get(place.checked_sub(1)?).copied()
+    let next_index = networks.partition_point(|other| other <= network);
+    networks.get(next_index.checked_sub(1)?).copied()
 }
 
 #[cfg(test)]

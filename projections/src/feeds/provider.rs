@@ -30,14 +30,14 @@ pub fn least_pause(url: &str) -> Option<Duration> {
         Ok(IpAddr::V6(address)) => address.is_unique_local() || address.is_loopback(),
         Err(_) => host == "localhost",
     };
-    let is_at = |domain: &str| {
+    let is_in_domain = |domain: &str| {
         host.strip_suffix(domain)
             .is_some_and(|front| front.is_empty() || front.ends_with('.'))
     };
     (!is_own).then(|| {
         SLOWER
             .iter()
-            .find(|(domain, _)| is_at(domain))
+            .find(|(domain, _)| is_in_domain(domain))
             .map_or(HOUR, |(_, pause)| *pause)
     })
 }

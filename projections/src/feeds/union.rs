@@ -88,9 +88,9 @@ pub fn union<'a>(feeds: impl Iterator<Item = &'a FeedEntries> + Clone, quorum: u
 }
 
 /// Shortens a list; returns how many items were cut.
-fn cut<T>(list: &mut Vec<T>, most: usize) -> usize {
-    let excess = list.len().saturating_sub(most);
-    list.truncate(most);
+fn cut<T>(list: &mut Vec<T>, max_length: usize) -> usize {
+    let excess = list.len().saturating_sub(max_length);
+    list.truncate(max_length);
     excess
 }
 
@@ -100,26 +100,26 @@ fn singles<'a, N: Copy + Ord + Into<u128> + 'a>(
     depths: &Depths,
     quorum: usize,
 ) -> Vec<N> {
-    let mut all: Vec<N> = Vec::new();
+    let mut addresses: Vec<N> = Vec::new();
     for feed in feeds {
-        all.extend_from_slice(feed);
+        addresses.extend_from_slice(feed);
     }
-    all.sort_unstable();
+    addresses.sort_unstable();
     let mut steps = depths.0.iter().peekable();
     let mut depth = 0;
-    let mut wanted = Vec::new();
-    for same in all.chunk_by(|one, other| one == other) {
-        let Some(address) = same.first().copied() else {
+    let mut blocked = Vec::new();
+    for occurrences in addresses.chunk_by(|one, other| one == other) {
+        let Some(address) = occurrences.first().copied() else {
             continue;
         };
         while let Some((_, next)) = steps.next_if(|(from, _)| **from <= address.into()) {
             depth = *next;
         }
-        if depth < quorum && quorum <= depth + same.len() {
-            wanted.push(address);
+        if depth < quorum && quorum <= depth + occurrences.len() {
+            blocked.push(address);
         }
     }
-    wanted
+    blocked
 }
 
 /// For each start of a range, how many feeds' networks cover it.
@@ -145,16 +145,16 @@ impl Depths {
 
     fn spans(&self, quorum: usize) -> Vec<Span> {
         let mut spans = Vec::new();
-        let mut begun = None;
+        let mut span_start = None;
         for (from, depth) in &self.0 {
-            match (begun, quorum <= *depth) {
-                (None, true) => begun = Some(*from),
+            match (span_start, quorum <= *depth) {
+                (None, true) => span_start = Some(*from),
                 (Some(first), false) => {
                     spans.push(Span {
                         first,
                         last: from.saturating_sub(1),
                     });
-                    begun = None;
+                    span_start = None;
                 }
                 (None, false) | (Some(_), true) => {}
             }

@@ -77,14 +77,14 @@ fn the_longest_customer_fits() {
 fn any_changed_character_makes_the_signature_invalid() {
     let LicenseFile { claims, signature } = LicenseFile::sign(&sample(1), &authority(1));
     let signed = format!("{claims}{signature}");
-    for place in 0..signed.len() {
+    for index in 0..signed.len() {
         let mut changed = signed.clone().into_bytes();
-        changed[place] = if changed[place] == b'7' { b'8' } else { b'7' };
+        changed[index] = if changed[index] == b'7' { b'8' } else { b'7' };
         let file = [BEGIN.as_bytes(), &changed, END.as_bytes()].concat();
         assert_eq!(
             verified(&file),
             Err(LicenseRefused::BadSignature),
-            "{place}"
+            "{index}"
         );
     }
     assert_eq!(
@@ -117,7 +117,7 @@ fn other_files_are_named_for_what_they_are() {
 fn signed_terms_that_make_no_sense_are_refused() {
     let good: Value =
         serde_json::from_str(&LicenseFile::sign(&sample(1), &authority(1)).claims).unwrap();
-    for (member, value, said) in [
+    for (member, value, expected_text) in [
         ("product", json!("other"), "for the product 'other'"),
         ("host_limit", json!(0), "allows no host"),
         ("host_limit", json!(-1), "invalid value"),
@@ -136,7 +136,7 @@ fn signed_terms_that_make_no_sense_are_refused() {
             .verify()
             .unwrap_err();
         assert!(
-            refused.code() == "license_terms" && refused.to_string().contains(said),
+            refused.code() == "license_terms" && refused.to_string().contains(expected_text),
             "{refused}"
         );
     }
@@ -145,11 +145,11 @@ fn signed_terms_that_make_no_sense_are_refused() {
 #[test]
 fn keys_are_read_in_either_case() {
     assert_eq!(read_key(" d14d7d0e\r\n").unwrap(), "D14D7D0E");
-    for wrong in ["", "D14D7D0", "D14D7D0E0", "D14D7D0G", "../../ab", "ŽŽŽŽ"] {
+    for invalid_key in ["", "D14D7D0", "D14D7D0E0", "D14D7D0G", "../../ab", "ŽŽŽŽ"] {
         assert!(
-            read_key(wrong)
+            read_key(invalid_key)
                 .unwrap_err()
-                .starts_with(&format!("'{wrong}' is not a licence key"))
+                .starts_with(&format!("'{invalid_key}' is not a licence key"))
         );
     }
 }

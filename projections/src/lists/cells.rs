@@ -39,21 +39,21 @@ impl Cut {
     pub(super) fn rows<'a>(&self, text: &'a str) -> impl Iterator<Item = (&'a str, Row<'a>)> {
         let mut rest = text;
         std::iter::from_fn(move || {
-            let whole = Some(rest).filter(|rest| !rest.is_empty())?;
-            let (line, behind) = whole.split_once('\n').unwrap_or((whole, ""));
-            let (row, behind) = match self {
-                Self::At(separator) => separated(whole, *separator),
+            let unread = Some(rest).filter(|rest| !rest.is_empty())?;
+            let (line, remainder) = unread.split_once('\n').unwrap_or((unread, ""));
+            let (row, remainder) = match self {
+                Self::At(separator) => separated(unread, *separator),
                 Self::Spaces => (
                     line.split_whitespace()
                         .take(MOST_COLUMNS)
                         .map(Cow::from)
                         .collect(),
-                    behind,
+                    remainder,
                 ),
-                Self::Aligned(columns) => (aligned(head(line, 1_024), columns), behind),
+                Self::Aligned(columns) => (aligned(head(line, 1_024), columns), remainder),
             };
-            rest = behind;
-            Some((whole.get(..whole.len() - behind.len())?, row))
+            rest = remainder;
+            Some((unread.get(..unread.len() - remainder.len())?, row))
         })
     }
 }
@@ -63,16 +63,17 @@ fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
     let mut row = Vec::new();
     let mut rest = text;
     loop {
-        let (cell, behind) = in_quotes(rest, separator).unwrap_or_else(|| {
-            let (cell, behind) = rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
-            (cell.trim().into(), behind)
+        let (cell, remainder) = in_quotes(rest, separator).unwrap_or_else(|| {
+            let (cell, remainder) =
+                rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
+            (cell.trim().into(), remainder)
         });
         if row.len() < MOST_COLUMNS {
             row.push(cell);
         }
-        match behind.strip_prefix(separator) {
+        match remainder.strip_prefix(separator) {
             Some(next) => rest = next,
-            None => return (row, behind.strip_prefix('\n').unwrap_or(behind)),
+            None => return (row, remainder.strip_prefix('\n').unwrap_or(remainder)),
         }
     }
 }
@@ -81,22 +82,22 @@ fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
     let inner = text.trim_start_matches(' ').strip_prefix('"')?;
     let mut quotes = head(inner, LONGEST_QUOTED)
         .match_indices('"')
-        .map(|(place, _)| place)
+        .map(|(position, _)| position)
         .peekable();
     let end = loop {
-        let place = quotes.next()?;
-        if quotes.next_if_eq(&(place + 1)).is_none() {
-            break place;
+        let position = quotes.next()?;
+        if quotes.next_if_eq(&(position + 1)).is_none() {
+            break position;
         }
     };
     let cell = inner.get(..end)?.trim();
-    let behind = inner.get(end + 1..)?.trim_start_matches(' ');
+    let remainder = inner.get(end + 1..)?.trim_start_matches(' ');
     let cell = if cell.contains('"') {
         cell.replace("\"\"", "\"").into()
     } else {
         cell.into()
     };
-    (behind.is_empty() || behind.starts_with([separator, '\n'])).then_some((cell, behind))
+    (remainder.is_empty() || remainder.starts_with([separator, '\n'])).then_some((cell, remainder))
 }
 
 /// Splits a row of an aligned table. A word belongs to the last column that begins before its end,
@@ -104,12 +105,16 @@ fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
 fn aligned<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
     let mut cells: Vec<Option<Range<usize>>> = vec![None; columns.len()];
     for word in line.split_whitespace() {
-        let place = span(line, word);
+        let word_span = span(line, word);
         let start = offset(line, word);
-        let below = columns
+        let overlapping_column = columns
             .iter()
-            .position(|column| column.start < place.end && place.start < column.end);
-        let column = below.or_else(|| columns.iter().rposition(|column| column.start < place.end));
+            .position(|column| column.start < word_span.end && word_span.start < column.end);
+        let column = overlapping_column.or_else(|| {
+            columns
+                .iter()
+                .rposition(|column| column.start < word_span.end)
+        });
         if let Some(cell) = cells.get_mut(column.unwrap_or_default()) {
             *cell = Some(cell.as_ref().map_or(start, |cell| cell.start)..start + word.len());
         }

@@ -66,11 +66,11 @@ impl Role {
             .chars()
             .filter(|c| c.is_alphanumeric())
             .collect();
-        let is = |patterns: &str| patterns.split(' ').any(|pattern| fits(&name, pattern));
+        let name_matches = |patterns: &str| patterns.split(' ').any(|pattern| fits(&name, pattern));
         let by_name = |roles: &[(&str, Self)]| {
             roles
                 .iter()
-                .find(|(names, _)| is(names))
+                .find(|(names, _)| name_matches(names))
                 .map(|(_, role)| *role)
         };
         if has_addresses {
@@ -84,7 +84,7 @@ impl Role {
             let rank = || {
                 ADDRESSES
                     .into_iter()
-                    .position(is)
+                    .position(name_matches)
                     .unwrap_or(ADDRESSES.len())
             };
             return by_name(&roles).unwrap_or_else(|| Self::Address(rank()));
@@ -194,7 +194,7 @@ impl Columns {
         }
         columns.settle_range(names, rows);
         columns.addresses = columns.best_addresses(names);
-        let is_clear = |(column, verdict): &(usize, Option<Verdict>)| {
+        let has_clear_purpose = |(column, verdict): &(usize, Option<Verdict>)| {
             verdict.is_some() || name(*column).contains("v4") || name(*column).contains("v6")
         };
         match (
@@ -208,7 +208,7 @@ impl Columns {
                     name(column)
                 )));
             }
-            ([(one, _), (other, _), ..], _) if !columns.addresses.iter().all(is_clear) => {
+            ([(one, _), (other, _), ..], _) if !columns.addresses.iter().all(has_clear_purpose) => {
                 return Err(Unreadable::Columns(format!(
                     "both {} and {} have addresses",
                     name(*one),
@@ -299,11 +299,15 @@ impl Columns {
     }
 
     fn find(&self, role: Role) -> Option<usize> {
-        self.roles.iter().position(|held| *held == role)
+        self.roles
+            .iter()
+            .position(|column_role| *column_role == role)
     }
 
     fn is_read(&self, column: usize) -> bool {
-        self.addresses.iter().any(|(read, _)| *read == column)
+        self.addresses
+            .iter()
+            .any(|(address_column, _)| *address_column == column)
             || self.find(Role::Last) == Some(column)
     }
 
@@ -313,33 +317,40 @@ impl Columns {
     }
 
     /// Passes the addresses of a row to the sink.
-    pub(super) fn row(&self, at: &str, row: &Row<'_>, around: &Facts<'_>, sink: &mut Sink<'_>) {
+    pub(super) fn row(&self, at: &str, row: &Row<'_>, inherited: &Facts<'_>, sink: &mut Sink<'_>) {
         let cell = |role| {
             self.find(role)
                 .map(|column| row.get(column).map_or("", |cell| &**cell))
         };
-        let present = |role| self.find(role).and_then(|column| row.get(column));
-        let until = present(Role::Until).map(|text| End::parse(text, self.order));
-        let lasts = || present(Role::Lasts).map(|text| End::lasting(text, self.order));
+        let cell_if_present = |role| self.find(role).and_then(|column| row.get(column));
+        let until = cell_if_present(Role::Until).map(|text| End::parse(text, self.order));
+        let lasts = || cell_if_present(Role::Lasts).map(|text| End::lasting(text, self.order));
         let end = until
             .clone()
             .filter(|end| *end != End::Never)
             .or_else(lasts)
             .or(until)
             .unwrap_or_default();
-        let filled = |(column, verdict): &(usize, Option<Verdict>)| {
+        let non_empty_cell = |(column, verdict): &(usize, Option<Verdict>)| {
             Some((row.get(*column).filter(|cell| !cell.is_empty())?, *verdict))
         };
-        if !self.addresses.iter().any(|column| filled(column).is_some()) {
+        if !self
+            .addresses
+            .iter()
+            .any(|column| non_empty_cell(column).is_some())
+        {
             return sink.unread(at, at);
         }
-        for (text, named) in self.addresses.iter().filter_map(filled) {
-            let verdict = self.verdict(row).or(named).or(around.verdict);
+        for (text, verdict_of_column) in self.addresses.iter().filter_map(non_empty_cell) {
+            let verdict = self
+                .verdict(row)
+                .or(verdict_of_column)
+                .or(inherited.verdict);
             let facts = Facts {
                 end: end.clone(),
                 note: self.note(row),
                 verdict,
-                set: around.set,
+                set: inherited.set,
             };
             let last = cell(Role::Last).unwrap_or_default();
             let mask = cell(Role::Mask).unwrap_or_default();
@@ -385,14 +396,14 @@ impl Columns {
         let column =
             notes.min_by_key(|column| row.get(*column).is_none_or(|cell| cell.is_empty()))?;
         let is_last_column = column + 1 == self.roles.len();
-        let more = if is_last_column {
+        let extra_cells = if is_last_column {
             row.get(self.roles.len()..).unwrap_or_default()
         } else {
             &[]
         };
         let note = strip_formula_guard(row.get(column)?);
-        let more = more.iter().filter(|cell| !cell.is_empty());
-        Some(more.fold(note.into(), |note, cell| format!("{note}, {cell}").into()))
+        let extra_cells = extra_cells.iter().filter(|cell| !cell.is_empty());
+        Some(extra_cells.fold(note.into(), |note, cell| format!("{note}, {cell}").into()))
     }
 }
 

@@ -33,8 +33,8 @@ const PROBE: usize = 512;
 /// The text of a file. Invalid bytes are tolerated: they are usually in notes, and the addresses
 /// beside them are still wanted.
 pub(super) fn text(file: &[u8]) -> Result<Decoded<'_>, Unreadable> {
-    if let Some((_, what)) = NOT_TEXT.iter().find(|(start, _)| file.starts_with(start)) {
-        return Err(Unreadable::NotText(what));
+    if let Some((_, advice)) = NOT_TEXT.iter().find(|(start, _)| file.starts_with(start)) {
+        return Err(Unreadable::NotText(advice));
     }
     let mut decoded = user_text::decode(file);
     let is_binary = |character: &char| matches!(character, '\u{1}'..='\u{8}' | '\u{e}'..='\u{19}');

@@ -18,7 +18,7 @@ pub(super) fn is_line(line: &str) -> bool {
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     // Both files have the same syntax, but distributions put the file's name in its first comment.
-    let named =
+    let verdict_of_file =
         head(text, 128)
             .split_whitespace()
             .find_map(|word| match word.trim_end_matches(':') {
@@ -46,7 +46,10 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             sink.skip(line, Skip::Stray);
             continue;
         };
-        let verdict = fields.last().and_then(Verdict::of_action).or(named);
+        let verdict = fields
+            .last()
+            .and_then(Verdict::of_action)
+            .or(verdict_of_file);
         let clients =
             clients.split(|character: char| character.is_whitespace() || ",\\".contains(character));
         if clients.clone().any(|client| client == "EXCEPT") {

@@ -18,10 +18,10 @@ pub(super) fn is_line(line: &str) -> bool {
 }
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
-    let mut listed = None;
+    let mut listed_set = None;
     for line in content(text) {
         match command(line).as_slice() {
-            ["Name:", name] => listed = Some(*name),
+            ["Name:", name] => listed_set = Some(*name),
             ["add" | "-A", set, word, options @ ..] => member(word, options, Some(set), sink),
             ["del" | "-D", _, word, ..] => {
                 sink.word(
@@ -39,17 +39,17 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                 ..,
             ] => {}
             [label, ..] if label.ends_with(':') && !label.ends_with("::") => {}
-            [word, options @ ..] if listed.is_some() => member(word, options, listed, sink),
+            [word, options @ ..] if listed_set.is_some() => member(word, options, listed_set, sink),
             _ => sink.unread(line, line),
         }
     }
 }
 
 fn command(line: &str) -> Vec<&str> {
-    let is_call = |word: &&str| matches!(*word, "sudo" | "ipset" | "-exist" | "-!");
+    let is_command_prefix = |word: &&str| matches!(*word, "sudo" | "ipset" | "-exist" | "-!");
     split(line, "")
         .take(MOST_WORDS)
-        .filter(|word| !is_call(word))
+        .filter(|word| !is_command_prefix(word))
         .collect()
 }
 

@@ -74,13 +74,13 @@ fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
         word.rsplit_once('.')
             .is_some_and(|(_, last)| last.starts_with(char::is_alphabetic))
     };
-    let is_place = |word: &&str| {
+    let is_endpoint = |word: &&str| {
         *word == "anywhere"
             || is_name(word)
             || AddressRange::parse(word.trim_start_matches('!')).is_some()
     };
-    let mut places = words.iter().skip(2).copied().filter(is_place);
-    let (Some(source), Some(destination)) = (places.next(), places.next()) else {
+    let mut endpoints = words.iter().skip(2).copied().filter(is_endpoint);
+    let (Some(source), Some(destination)) = (endpoints.next(), endpoints.next()) else {
         return sink.unread(line, line);
     };
     let note = line
@@ -111,14 +111,14 @@ fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
 
 /// A target may be a chain such as `LOG_DROP`. In outgoing chains the source is the host itself.
 fn verdict(chain: &str, target: &str) -> Verdict {
-    let has = |name: &str, parts: &[&str]| {
+    let contains_any = |name: &str, parts: &[&str]| {
         parts
             .iter()
             .any(|part| name.to_ascii_uppercase().contains(part))
     };
-    if has(chain, &["OUTPUT", "POSTROUTING"]) {
+    if contains_any(chain, &["OUTPUT", "POSTROUTING"]) {
         Verdict::Destination
-    } else if has(target, &["DROP", "REJECT", "TARPIT"]) {
+    } else if contains_any(target, &["DROP", "REJECT", "TARPIT"]) {
         Verdict::Deny
     } else if target == "ACCEPT" {
         Verdict::Allow

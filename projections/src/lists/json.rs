@@ -45,7 +45,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unre
     let mut reader = Reader { sink, known: None };
     for value in values(text) {
         let value = value.map_err(|rest| Unreadable::Json(reader.sink.line(rest)))?;
-        let is_set =
+        let is_non_empty =
             |found: Value<'_>| !matches!(found.raw(), "null" | "false" | "[]" | "\"\"" | "0");
         let is_notice = value.raw() == text.trim()
             && value.get("message").is_some()
@@ -54,7 +54,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unre
             || value
                 .get("error")
                 .or_else(|| value.get("errors"))
-                .is_some_and(is_set)
+                .is_some_and(is_non_empty)
         {
             return Err(Unreadable::Message);
         } else if let Some(objects) = value.get("nftables") {
@@ -178,10 +178,10 @@ impl Reader<'_, '_> {
 
     /// Reads an object as a row, and returns whether it is one.
     fn record(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<bool, Unreadable> {
-        let plain = object
+        let scalar_members = object
             .members()
             .filter_map(|(name, value)| Some((name, value.text()?)));
-        let (names, row): (Vec<_>, Vec<_>) = plain.take(MOST_COLUMNS).unzip();
+        let (names, row): (Vec<_>, Vec<_>) = scalar_members.take(MOST_COLUMNS).unzip();
         let key = |(name, cell): (&Cow<'_, str>, &Cow<'_, str>)| {
             (name.to_string(), AddressRange::parse(cell).is_some())
         };
@@ -197,12 +197,15 @@ impl Reader<'_, '_> {
             columns.row(object.raw(), &row, facts, self.sink);
             return Ok(true);
         }
-        let is_meant = |name: &str| name == "value" || is_address_key(name);
-        let wrong = names.iter().zip(&row).find(|(name, _)| is_meant(name));
-        if let Some((_, cell)) = wrong {
+        let should_hold_address = |name: &str| name == "value" || is_address_key(name);
+        let unreadable_member = names
+            .iter()
+            .zip(&row)
+            .find(|(name, _)| should_hold_address(name));
+        if let Some((_, cell)) = unreadable_member {
             self.sink.unread(object.raw(), cell);
         }
-        Ok(wrong.is_some())
+        Ok(unreadable_member.is_some())
     }
 }
 

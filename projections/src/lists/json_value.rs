@@ -22,12 +22,13 @@ pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>
                 .trim_start_matches(|character| character != '\n')
                 .trim_start_matches(is_gap);
         }
-        let whole = Some(std::mem::take(&mut rest)).filter(|whole| !whole.is_empty())?;
-        let Some((value, behind)) = length(whole).and_then(|length| whole.split_at_checked(length))
+        let unread = Some(std::mem::take(&mut rest)).filter(|unread| !unread.is_empty())?;
+        let Some((value, remainder)) =
+            length(unread).and_then(|length| unread.split_at_checked(length))
         else {
-            return Some(Err(whole));
+            return Some(Err(unread));
         };
-        rest = behind;
+        rest = remainder;
         Some(Ok(Value(value)))
     })
 }
@@ -39,24 +40,24 @@ fn length(text: &str) -> Option<usize> {
             .find(|character: char| character.is_whitespace() || ",:{}[]\"'".contains(character));
         return Some(end.unwrap_or(text.len())).filter(|end| *end > 0);
     }
-    let mut open = Vec::new();
+    let mut expected_closers = Vec::new();
     let mut quote = None;
     let mut is_escaped = false;
-    for (place, byte) in text.bytes().enumerate() {
+    for (position, byte) in text.bytes().enumerate() {
         match (quote, byte) {
             (Some(_), _) if is_escaped => is_escaped = false,
             (Some(_), b'\\') => is_escaped = true,
             (Some(mark), _) if byte == mark => quote = None,
             (Some(_), _) => {}
             (None, b'"' | b'\'') => quote = Some(byte),
-            (None, b'{' | b'[') if open.len() == DEEPEST => return None,
-            (None, b'{') => open.push(b'}'),
-            (None, b'[') => open.push(b']'),
-            (None, b'}' | b']') => drop(open.pop().filter(|wanted| *wanted == byte)?),
+            (None, b'{' | b'[') if expected_closers.len() == DEEPEST => return None,
+            (None, b'{') => expected_closers.push(b'}'),
+            (None, b'[') => expected_closers.push(b']'),
+            (None, b'}' | b']') => drop(expected_closers.pop().filter(|wanted| *wanted == byte)?),
             (None, _) => {}
         }
-        if open.is_empty() && quote.is_none() {
-            return Some(place + 1);
+        if expected_closers.is_empty() && quote.is_none() {
+            return Some(position + 1);
         }
     }
     None

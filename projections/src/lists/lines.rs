@@ -52,8 +52,8 @@ pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
 
 pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str {
     let second = second_column(head);
-    let mut around = Facts::default();
-    for (place, line) in content(text).filter(|line| !is_rule(line)).enumerate() {
+    let mut inherited = Facts::default();
+    for (index, line) in content(text).filter(|line| !is_rule(line)).enumerate() {
         let (entry, facts) = match line.split_once('#') {
             Some((entry, text)) => {
                 let (end, note) = super::comment::read(text.trim());
@@ -62,16 +62,16 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
                     Facts {
                         end,
                         note: Some(note.into()),
-                        ..around.clone()
+                        ..inherited.clone()
                     },
                 )
             }
-            None => (line, around.clone()),
+            None => (line, inherited.clone()),
         };
         if let Some(range) = AddressRange::parse(entry) {
             sink.range(line, range, facts);
         } else if let Some((word, range)) = first_range(entry) {
-            let is_alone = place == 0 && content(text).nth(1).is_none();
+            let is_alone = index == 0 && content(text).nth(1).is_none();
             sink.is_sentence =
                 is_alone && range.single().is_some() && words(before(entry, word)).next().is_some();
             Line {
@@ -80,8 +80,8 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
                 second,
             }
             .read(range, facts, sink);
-        } else if let Some(verdict) = heading(entry, place) {
-            around.verdict = verdict;
+        } else if let Some(verdict) = heading(entry, index) {
+            inherited.verdict = verdict;
         } else {
             sink.unread(line, line);
         }
@@ -95,15 +95,15 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
 
 /// Recognises a heading such as `[whitelist]` or `IP address`, and returns its verdict for the
 /// lines below.
-fn heading(line: &str, place: usize) -> Option<Option<Verdict>> {
+fn heading(line: &str, index: usize) -> Option<Option<Verdict>> {
     if words(line).count() > 3 || line.contains(['.', '/']) {
         return None;
     }
     let role = Role::of(line, true);
     let verdict = words(line).find_map(Verdict::of_action);
     let verdict =
-        verdict.or((place == 0 && role == Role::Destination).then_some(Verdict::Destination));
-    (verdict.is_some() || (place == 0 && role.is_known())).then_some(verdict)
+        verdict.or((index == 0 && role == Role::Destination).then_some(Verdict::Destination));
+    (verdict.is_some() || (index == 0 && role.is_known())).then_some(verdict)
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> + Clone {
@@ -242,11 +242,11 @@ impl<'a> Line<'a> {
         let is_dash =
             next.trim_matches(DASHES).is_empty() || (!is_rule && is_among(next, "to bis .."));
         if let (true, Some(last)) = (is_dash, address(third)) {
-            let is_meant =
+            let is_plausible =
                 |range: &AddressRange| next != "to" || range.is_near() || range.is_aligned();
             return Ok((
                 AddressRange::new(first, last)
-                    .filter(is_meant)
+                    .filter(is_plausible)
                     .ok_or(Skip::NoRange)?,
                 third,
             ));
@@ -304,13 +304,13 @@ impl<'a> Line<'a> {
         if front.ends_with(':') && range.single().is_none() && self.word.contains('-') {
             return Ok(None);
         }
-        let has = |known: &str| {
+        let is_preceded_by = |known: &str| {
             in_front
                 .iter()
                 .any(|word| is_among(word.trim_end_matches(':'), known))
         };
-        if has("require") {
-            return Ok(Some(if has("not") {
+        if is_preceded_by("require") {
+            return Ok(Some(if is_preceded_by("not") {
                 Verdict::Deny
             } else {
                 Verdict::Allow
@@ -319,10 +319,10 @@ impl<'a> Line<'a> {
         let is_destination = in_front
             .iter()
             .any(|word| word.to_ascii_lowercase().starts_with("destination"));
-        if is_destination || has("to dst daddr out any") {
+        if is_destination || is_preceded_by("to dst daddr out any") {
             return Err(Skip::Destination);
         }
-        if has("not except ! no") || front.ends_with('!') {
+        if is_preceded_by("not except ! no") || front.ends_with('!') {
             return Err(Skip::Excepted);
         }
         let actions = in_front
@@ -332,9 +332,9 @@ impl<'a> Line<'a> {
             .filter_map(Verdict::of_action);
         let verdict = { actions }
             .find(|verdict| *verdict != Verdict::Neither)
-            .or(has("limit log").then_some(Verdict::Neither));
-        let is_prose =
-            front.split_whitespace().count() > MOST_IN_FRONT || has("from by on at for is");
+            .or(is_preceded_by("limit log").then_some(Verdict::Neither));
+        let is_prose = front.split_whitespace().count() > MOST_IN_FRONT
+            || is_preceded_by("from by on at for is");
         if verdict.is_none()
             && is_prose
             && !front

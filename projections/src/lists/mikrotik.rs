@@ -109,27 +109,28 @@ fn flags(row: &str) -> (Option<Verdict>, &str) {
         .trim_start_matches(|character: char| character.is_ascii_digit())
         .trim_start();
     let mut verdict = None;
-    while let Some((flag @ ("X" | "D" | "XD"), behind)) = rest.split_once(' ') {
+    while let Some((flag @ ("X" | "D" | "XD"), remainder)) = rest.split_once(' ') {
         verdict = verdict.or(flag.contains('X').then_some(Verdict::Disabled));
-        rest = behind.trim_start();
+        rest = remainder.trim_start();
     }
     (verdict, rest)
 }
 
 /// An entry of an address list or a filter rule. The addresses of other menus are the router's own.
 fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
-    let get = |name: &str| {
+    let property = |name: &str| {
         words
             .iter()
             .find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
             .map(unquoted)
     };
-    let is_off = get("disabled").is_some_and(|value| value == "yes") || words.contains(&"remove");
+    let is_off =
+        property("disabled").is_some_and(|value| value == "yes") || words.contains(&"remove");
     let verdict = facts.verdict.or(is_off.then_some(Verdict::Disabled));
-    let note = get("comment").or(facts.note);
-    let list = get("list");
-    if let (Some(address), Some(list)) = (get("address"), list.as_deref()) {
-        let end = get("timeout").map_or(End::Unsaid, |timeout| End::lasting(&timeout, None));
+    let note = property("comment").or(facts.note);
+    let list = property("list");
+    if let (Some(address), Some(list)) = (property("address"), list.as_deref()) {
+        let end = property("timeout").map_or(End::Unsaid, |timeout| End::lasting(&timeout, None));
         return sink.word(
             at,
             &address,
@@ -141,19 +142,21 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
             },
         );
     }
-    let Some(chain) = get("chain") else { return };
+    let Some(chain) = property("chain") else {
+        return;
+    };
     let source = if chain == "output" {
         None
     } else {
-        get("src-address")
+        property("src-address")
     };
     match source {
         Some(source) if source.starts_with('!') => sink.skip(at, Skip::Excepted),
         Some(source) => {
-            if get("dst-port").or(get("dst-address")).is_some() {
+            if property("dst-port").or(property("dst-address")).is_some() {
                 sink.remark(PORTS);
             }
-            let action = Verdict::of_action(get("action").as_deref().unwrap_or("accept"));
+            let action = Verdict::of_action(property("action").as_deref().unwrap_or("accept"));
             let verdict = verdict.or(action).or(Some(Verdict::Neither));
             sink.word(
                 at,
@@ -165,7 +168,7 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
                 },
             );
         }
-        None if get("dst-address").is_some() => sink.skip(at, Skip::Destination),
+        None if property("dst-address").is_some() => sink.skip(at, Skip::Destination),
         None => {}
     }
 }

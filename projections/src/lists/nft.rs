@@ -38,8 +38,8 @@ impl Uses {
             verdict
         };
         if verdict != Verdict::Neither {
-            let held = self.0.entry(set.to_owned()).or_insert(verdict);
-            *held = match (*held, verdict) {
+            let recorded = self.0.entry(set.to_owned()).or_insert(verdict);
+            *recorded = match (*recorded, verdict) {
                 (Verdict::Destination, other) | (other, Verdict::Destination) => other,
                 (one, other) if one == other => one,
                 _ => Verdict::Neither,
@@ -110,8 +110,8 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             }
             ["elements", ..] if has_addresses => elements(list, &uses.facts(set), sink),
             ["define", name, "=", "{", ..] => elements(list, &uses.facts(name), sink),
-            ["add", "element", place @ ..] => {
-                let name = place
+            ["add", "element", target_words @ ..] => {
+                let name = target_words
                     .iter()
                     .take_while(|word| **word != "{")
                     .last()
@@ -214,7 +214,7 @@ fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
                     .or(facts.note.clone()),
                 verdict: facts
                     .verdict
-                    .filter(|held| *held == Verdict::Destination)
+                    .filter(|inherited| *inherited == Verdict::Destination)
                     .or(mapped)
                     .or(facts.verdict),
                 set: facts.set,
@@ -260,7 +260,7 @@ pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
             match operand.get("set") {
                 Some(set) => set
                     .items()
-                    .for_each(|one| json_element(one, facts.clone(), sink)),
+                    .for_each(|member| json_element(member, facts.clone(), sink)),
                 None if operand.raw().starts_with("\"@") => {}
                 None => json_element(operand, facts, sink),
             }

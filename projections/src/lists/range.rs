@@ -72,9 +72,9 @@ impl AddressRange {
         } else {
             128 - length_v6.min(128)
         };
-        let more = number(self.last) - number(self.first);
-        more.checked_shr(u32::from(bits))
-            .is_some_and(|over| over > 0)
+        let span = number(self.last) - number(self.first);
+        span.checked_shr(u32::from(bits))
+            .is_some_and(|high_bits| high_bits > 0)
     }
 
     /// The address in `203.0.113.7/24`, which may mean that address or its network.

@@ -179,24 +179,26 @@ impl<'a> Sink<'a> {
 
     /// Adds a remark about an assumption, unless the summary already has it.
     pub(super) fn remark(&mut self, remark: &str) {
-        if self.remarks.len() < MOST_REMARKS && !self.remarks.iter().any(|made| made == remark) {
+        if self.remarks.len() < MOST_REMARKS
+            && !self.remarks.iter().any(|existing| existing == remark)
+        {
             self.remarks.push(remark.to_owned());
         }
     }
 
     /// The line number of a slice, counted from 1.
     pub(super) fn line(&mut self, at: &str) -> usize {
-        let (known, line) = self.place;
+        let (known_offset, line) = self.place;
         let offset = offset(self.text, at);
         let between = self
             .text
             .as_bytes()
-            .get(known.min(offset)..known.max(offset))
+            .get(known_offset.min(offset)..known_offset.max(offset))
             .unwrap_or_default();
         let breaks = memchr::memchr_iter(b'\n', between).count();
         self.place = (
             offset,
-            if known <= offset {
+            if known_offset <= offset {
                 line + breaks
             } else {
                 line - breaks
@@ -218,7 +220,7 @@ impl<'a> Sink<'a> {
             .iter()
             .map(|(name, (n, _))| format!("{} ({n})", quoted(name)))
             .collect();
-        let has = format!(
+        let available_sets = format!(
             "it has {}",
             if sets.is_empty() {
                 "none".to_owned()
@@ -228,7 +230,7 @@ impl<'a> Sink<'a> {
         );
         match self.wanted.set {
             Some(set) if !self.has_wanted_set => {
-                return Err(Unreadable::NoSuchSet(quoted(set), has));
+                return Err(Unreadable::NoSuchSet(quoted(set), available_sets));
             }
             None if sets.len() > 1 => {
                 self.remark(&format!("the file has several sets: {}", sets.join(", ")))
@@ -270,9 +272,9 @@ impl<'a> Sink<'a> {
             Some(Verdict::Excepted) => Some(Skip::Excepted),
             Some(Verdict::Disabled) => Some(Skip::Disabled),
             None => {
-                let is_other = self.wanted.set.is_none()
+                let suggests_other_list = self.wanted.set.is_none()
                     && suggested.is_some_and(|verdict| verdict != wanted_verdict);
-                is_other.then(|| Skip::Named(quoted(facts.set.unwrap_or_default())))
+                suggests_other_list.then(|| Skip::Named(quoted(facts.set.unwrap_or_default())))
             }
         }
     }

@@ -54,7 +54,7 @@ pub(super) fn recognise(text: &str, may_be_aligned: bool) -> Result<Option<Table
         let is_better = |found: &Heading<'_>| {
             let is_separated = matches!(cut, Cut::At(_));
             best.as_ref()
-                .is_none_or(|(held, ..)| is_separated && held.known < found.known)
+                .is_none_or(|(best_heading, ..)| is_separated && best_heading.known < found.known)
         };
         if let Some(found) = heading(text, &cut).filter(is_better) {
             best = Some((found, cut, form));
@@ -108,52 +108,58 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
     let is_data = |(line, row): &(&str, Row<'_>)| {
         !line.starts_with('#') && row.iter().any(|cell| is_address(cell))
     };
-    let data: Vec<usize> = (0..)
+    let data_rows: Vec<usize> = (0..)
         .zip(&rows)
         .filter(|(_, row)| is_data(row))
-        .map(|(place, _)| place)
+        .map(|(row_index, _)| row_index)
         .collect();
-    let judged = rows
-        .iter()
-        .enumerate()
-        .take(MOST_ABOVE)
-        .filter_map(|(place, (line, names))| {
-            let (_, first) = rows.get(*data.iter().find(|row| place < **row)?)?;
-            let has_address =
-                |column: usize| first.get(column).is_some_and(|cell| is_address(cell));
-            let roles = names
-                .iter()
-                .enumerate()
-                .map(|(column, name)| (column, name, Role::of(name, has_address(column))));
-            let known: Vec<_> = roles
-                .filter(|(_, name, role)| role.is_known() && name.len() <= 48)
-                .collect();
-            let names_address = known
-                .iter()
-                .any(|(column, _, role)| has_address(*column) && *role != Role::Note);
-            let is_as_wide = names.len() == first.len();
-            let is_first = data.first().is_some_and(|first| place < *first);
-            let is_heading = match cut {
-                _ if names.len() < 2 || names.iter().any(|name| is_address(name)) => false,
-                Cut::At(_) if is_comment(line) => {
-                    is_first && names_address && is_as_wide && known.len() > 1 && fits(text, cut)
-                }
-                // Lines above the header may contain an address, such as the server's.
-                Cut::At(_) if !is_first => {
-                    names_address
-                        && known.len() > 1
-                        && data.iter().take_while(|row| **row < place).count() < 3
-                }
-                Cut::At(_) => names_address || (is_as_wide && data.first() == Some(&(place + 1))),
-                Cut::Spaces => {
-                    is_first && !is_comment(line) && names_address && known.len() == names.len()
-                }
-                Cut::Aligned(_) => is_first && !is_comment(line) && names_address,
-            };
-            is_heading.then_some((known.len(), place))
-        });
-    let (known, place) = judged.max()?;
-    let mut rows = rows.into_iter().skip(place);
+    let candidates =
+        rows.iter()
+            .enumerate()
+            .take(MOST_ABOVE)
+            .filter_map(|(row_index, (line, names))| {
+                let (_, first) = rows.get(*data_rows.iter().find(|row| row_index < **row)?)?;
+                let has_address =
+                    |column: usize| first.get(column).is_some_and(|cell| is_address(cell));
+                let roles = names
+                    .iter()
+                    .enumerate()
+                    .map(|(column, name)| (column, name, Role::of(name, has_address(column))));
+                let known: Vec<_> = roles
+                    .filter(|(_, name, role)| role.is_known() && name.len() <= 48)
+                    .collect();
+                let names_address = known
+                    .iter()
+                    .any(|(column, _, role)| has_address(*column) && *role != Role::Note);
+                let is_as_wide = names.len() == first.len();
+                let is_first = data_rows.first().is_some_and(|first| row_index < *first);
+                let is_heading = match cut {
+                    _ if names.len() < 2 || names.iter().any(|name| is_address(name)) => false,
+                    Cut::At(_) if is_comment(line) => {
+                        is_first
+                            && names_address
+                            && is_as_wide
+                            && known.len() > 1
+                            && fits(text, cut)
+                    }
+                    // Lines above the header may contain an address, such as the server's.
+                    Cut::At(_) if !is_first => {
+                        names_address
+                            && known.len() > 1
+                            && data_rows.iter().take_while(|row| **row < row_index).count() < 3
+                    }
+                    Cut::At(_) => {
+                        names_address || (is_as_wide && data_rows.first() == Some(&(row_index + 1)))
+                    }
+                    Cut::Spaces => {
+                        is_first && !is_comment(line) && names_address && known.len() == names.len()
+                    }
+                    Cut::Aligned(_) => is_first && !is_comment(line) && names_address,
+                };
+                is_heading.then_some((known.len(), row_index))
+            });
+    let (known, row_index) = candidates.max()?;
+    let mut rows = rows.into_iter().skip(row_index);
     let (line, names) = rows.next()?;
     let below = rows
         .filter(|(line, _)| !line.starts_with('#'))

@@ -60,16 +60,16 @@ impl End {
                 .filter(|text| text.len() <= LONGEST)
                 .and_then(|text| moment(text, order))
         };
-        let wrong = |problem: &str| Self::Unreadable(format!("'{}' {problem}", quoted(text)));
+        let unreadable = |problem: &str| Self::Unreadable(format!("'{}' {problem}", quoted(text)));
         match (read(Order::DayFirst), read(Order::MonthFirst), order) {
             (Some(one), Some(other), None) if one != other => {
-                wrong("may have the day or the month first; write dates as 2027-03-04")
+                unreadable("may have the day or the month first; write dates as 2027-03-04")
             }
             (Some(_), Some(end), Some(Order::MonthFirst))
             | (Some(end), ..)
             | (None, Some(end), _) => end,
             (None, None, _) => duration(text).map_or_else(
-                || wrong("is not an end; write it as 2027-03-04, 2027-03-04T05:06:07Z or 7d"),
+                || unreadable("is not an end; write it as 2027-03-04, 2027-03-04T05:06:07Z or 7d"),
                 Self::After,
             ),
         }
@@ -157,18 +157,18 @@ fn date(text: &str, order: Order) -> Option<NaiveDate> {
         }
         _ => return None,
     };
-    let named = |part: &str| {
+    let month_by_name = |part: &str| {
         let start: String = part.to_lowercase().chars().take(3).collect();
         (1..)
             .zip(MONTHS)
             .find(|(_, names)| is_among(&start, names))
             .map(|(month, _)| month)
     };
-    let (year, month, day) = if one.len() == 4 && named(one).is_none() {
+    let (year, month, day) = if one.len() == 4 && month_by_name(one).is_none() {
         (one, two, three)
-    } else if named(one).is_some() {
+    } else if month_by_name(one).is_some() {
         (three, one, two)
-    } else if named(two).is_some() || text.contains('.') || order == Order::DayFirst {
+    } else if month_by_name(two).is_some() || text.contains('.') || order == Order::DayFirst {
         (three, two, one)
     } else {
         (three, one, two)
@@ -180,7 +180,7 @@ fn date(text: &str, order: Order) -> Option<NaiveDate> {
     };
     NaiveDate::from_ymd_opt(
         year,
-        named(month).or_else(|| month.parse().ok())?,
+        month_by_name(month).or_else(|| month.parse().ok())?,
         day.parse().ok()?,
     )
 }
@@ -229,10 +229,10 @@ fn duration(text: &str) -> Option<Duration> {
     let mut rest = text.trim_start_matches('-');
     let mut seconds = 0.0;
     while !rest.is_empty() {
-        let (number, behind) =
+        let (number, remainder) =
             rest.split_at_checked(rest.find(|next| !is_number(next)).unwrap_or(rest.len()))?;
-        let (unit, behind) =
-            behind.split_at_checked(behind.find(is_number).unwrap_or(behind.len()))?;
+        let (unit, remainder) =
+            remainder.split_at_checked(remainder.find(is_number).unwrap_or(remainder.len()))?;
         seconds += if unit.is_empty() && number.split(':').count() == 3 {
             number.split(':').try_fold(0.0, |sum, part| {
                 Some(sum * 60.0 + part.parse::<f64>().ok()?)
@@ -244,7 +244,7 @@ fn duration(text: &str) -> Option<Duration> {
                     .find(|(names, _)| is_among(unit.trim(), names))?
                     .1
         };
-        rest = behind;
+        rest = remainder;
     }
     Duration::try_from_secs_f64(if text.starts_with('-') {
         0.0

@@ -25,8 +25,9 @@ pub(super) fn is_line(line: &str) -> bool {
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     for line in content(text) {
         let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
-        let place = words.iter().position(|word| ACTIONS.contains(word));
-        let Some((to, [action, from @ ..])) = place.and_then(|place| words.split_at_checked(place))
+        let action_index = words.iter().position(|word| ACTIONS.contains(word));
+        let Some((to, [action, from @ ..])) =
+            action_index.and_then(|action_index| words.split_at_checked(action_index))
         else {
             sink.stray(line);
             continue;

@@ -61,7 +61,7 @@ impl Verdict {
     pub(super) fn of_name(name: &str) -> Option<Self> {
         let name = super::words::head(name, 64).to_lowercase();
         let words = || name.split(|character: char| !character.is_alphabetic());
-        let begins = |known: &str| {
+        let has_word_beginning_with = |known: &str| {
             known
                 .split(' ')
                 .any(|known| words().any(|word| word.starts_with(known)))
@@ -69,16 +69,17 @@ impl Verdict {
         let denies =
             NAMED_DENY.split(' ').any(|known| name.contains(known)) || name.contains("f2b");
         let is_negated = words().any(|word| is_among(word, "no not dont"));
-        let allows =
-            begins(NAMED_ALLOW) || name.contains("whitelist") || name.contains("allowlist");
+        let allows = has_word_beginning_with(NAMED_ALLOW)
+            || name.contains("whitelist")
+            || name.contains("allowlist");
         match (allows, denies) {
             (true, _) if is_negated => Some(Self::Deny),
             (true, _) => Some(Self::Allow),
             (false, true) if is_negated => Some(Self::Allow),
             (false, true) => Some(Self::Deny),
-            (false, false) => {
-                (begins(NAMED_OWN) || words().any(|word| word == "lan")).then_some(Self::Allow)
-            }
+            (false, false) => (has_word_beginning_with(NAMED_OWN)
+                || words().any(|word| word == "lan"))
+            .then_some(Self::Allow),
         }
     }
 }

@@ -93,8 +93,8 @@ pub(super) fn split<'a>(
             is_escaped = character == '\\' && !is_escaped;
             !is_quoted && (character.is_whitespace() || signs.contains(character))
         });
-        let (word, behind) = rest.split_at_checked(end.unwrap_or(rest.len()).max(1))?;
-        rest = behind;
+        let (word, remainder) = rest.split_at_checked(end.unwrap_or(rest.len()).max(1))?;
+        rest = remainder;
         Some(word)
     })
 }
@@ -124,11 +124,11 @@ pub(super) fn unquoted(word: &str) -> Cow<'_, str> {
 
 /// The start of a text, safe to show in a message.
 pub(super) fn quoted(text: &str) -> String {
-    let shown: String = text.trim().chars().take(QUOTED).collect();
-    let more = if shown.len() < text.trim().len() {
+    let start: String = text.trim().chars().take(QUOTED).collect();
+    let ellipsis = if start.len() < text.trim().len() {
         "…"
     } else {
         ""
     };
-    log_format::event::Text::new(shown.as_bytes()).visible() + more
+    log_format::event::Text::new(start.as_bytes()).visible() + ellipsis
 }

@@ -202,10 +202,10 @@ impl Writer<'_> {
 
     /// A system's address, with its name if it has one.
     pub(super) fn system_label(&self, address: IpAddr) -> String {
-        let named = self.views.endpoints.of(address);
-        named.map_or_else(
+        let endpoint = self.views.endpoints.of(address);
+        endpoint.map_or_else(
             || address.to_string(),
-            |named| format!("{} ({address})", named.name.visible()),
+            |endpoint| format!("{} ({address})", endpoint.name.visible()),
         )
     }
 }

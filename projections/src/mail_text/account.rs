@@ -20,7 +20,7 @@ impl Writer<'_> {
         let Event::Account(event) = cause else {
             return None;
         };
-        let (what, email) = match &**event {
+        let (change_text, email) = match &**event {
             AccountEvent::ApiTokenCreated(created) => {
                 return Some(self.token_created(entry, created));
             }
@@ -41,10 +41,13 @@ impl Writer<'_> {
             }
             _ => return None,
         };
-        let lead = format!("In your Palisade account {}, {what}.", visible(email));
+        let lead = format!(
+            "In your Palisade account {}, {change_text}.",
+            visible(email)
+        );
         let mut mail = self
             .new_mail("Security Notification", entry.accepted_at, lead)
-            .with_subject_detail(what);
+            .with_subject_detail(change_text);
         match &**event {
             AccountEvent::UserChanged(changed) => mail = with_changes(mail, changed),
             AccountEvent::UserSignedIn(signed) => {
@@ -172,8 +175,8 @@ impl Writer<'_> {
     /// host.
     fn with_caller(&self, mut mail: RenderedMail, entry: &Envelope) -> RenderedMail {
         for recorded in &entry.events {
-            if let Event::Access(AccessEvent::ChangeRequested(asked)) = &recorded.event {
-                if let Actor::Administrator(name) = &asked.by {
+            if let Event::Access(AccessEvent::ChangeRequested(request)) = &recorded.event {
+                if let Actor::Administrator(name) = &request.by {
                     let is_user = name.as_bytes().contains(&b'@');
                     let by = if is_user {
                         name.visible()
@@ -182,7 +185,7 @@ impl Writer<'_> {
                     };
                     mail = mail.fact("By", by);
                 }
-                mail = mail.fact("IP Address", asked.credential.address.to_string());
+                mail = mail.fact("IP Address", request.credential.address.to_string());
             }
         }
         mail.fact("Host", self.host_of(entry))

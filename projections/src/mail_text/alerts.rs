@@ -66,7 +66,7 @@ impl Writer<'_> {
         let mut alerts = Vec::from_iter(alerts);
         alerts.sort_by_key(|alert| AlertKind::rank(alert));
         let (first, others) = alerts.split_first()?;
-        let words = |alert: &Alert| {
+        let alert_text = |alert: &Alert| {
             let sentence = plain(&sentence(alert, |_| true));
             if is_over {
                 format!("This is over: {sentence}.")
@@ -81,7 +81,7 @@ impl Writer<'_> {
         let lead = if has_outcomes {
             format!("{}.", plain(&headline(first, &rows)))
         } else {
-            words(first)
+            alert_text(first)
         };
         let mut mail = self.new_mail(&title(first, is_over), at, lead);
         if has_outcomes {
@@ -136,7 +136,7 @@ impl Writer<'_> {
             mail = mail.note(if is_in_table {
                 format!("{}.", plain(&headline(alert, &[])))
             } else {
-                words(alert)
+                alert_text(alert)
             });
         }
         if let more @ 1.. = others.len().saturating_sub(MAX_ALERTS_IN_A_MAIL) {
@@ -152,7 +152,7 @@ impl Writer<'_> {
         rows: &[Affected<'_>],
         at: Timestamp,
     ) -> RenderedMail {
-        let shown = Hosting::new(self.views, at);
+        let hosting = Hosting::new(self.views, at);
         let cells = |row: &Affected<'_>| {
             [
                 visible(&row.server.name),
@@ -169,10 +169,10 @@ impl Writer<'_> {
                     .unwrap_or_default(),
             ]
         };
-        let head =
+        let header_row =
             ["Server", "Customer", "State", "To", "Age of recovery point"].map(str::to_owned);
         let mut mail = mail.table(
-            [head]
+            [header_row]
                 .into_iter()
                 .chain(rows.iter().take(MAX_ROWS).map(cells))
                 .collect(),
@@ -183,7 +183,7 @@ impl Writer<'_> {
         let holds = rows.iter().filter_map(|row| {
             Some((
                 row.server,
-                shown.hold_text(shown.compute.server(row.server.id)?, row.hold?),
+                hosting.hold_text(hosting.compute.server(row.server.id)?, row.hold?),
             ))
         });
         for (server, why) in holds.take(MAX_ROWS) {
@@ -234,17 +234,17 @@ fn title(alert: &Alert, is_over: bool) -> String {
 }
 
 /// The name of the alert's subject, if it is one word, and how many alerts follow.
-fn subject_detail(alert: &Alert, others: usize) -> Option<String> {
+fn subject_detail(alert: &Alert, other_count: usize) -> Option<String> {
     let name = &alert.subject.name;
     let is_word = name.len() <= 64
         && name
             .bytes()
             .all(|sign| sign.is_ascii_alphanumeric() || b"-_".contains(&sign));
     let name = (is_word && alert.subject.kind != SubjectKind::Cluster).then(|| name.clone());
-    match (name, others) {
+    match (name, other_count) {
         (name, 0) => name,
-        (Some(name), _) => Some(format!("{name} and {others} more")),
-        (None, _) => Some(format!("1 of {} alerts", others + 1)),
+        (Some(name), _) => Some(format!("{name} and {other_count} more")),
+        (None, _) => Some(format!("1 of {} alerts", other_count + 1)),
     }
 }
 

@@ -153,26 +153,26 @@ impl Writer<'_> {
                 self.views
                     .endpoints
                     .of(victim)
-                    .map(|named| named.name.visible())
+                    .map(|endpoint| endpoint.name.visible())
                     .unwrap_or_default(),
             )
             .fact(
                 "Account",
                 observed
-                    .map(|seen| seen.account.visible())
+                    .map(|observed_attack| observed_attack.account.visible())
                     .unwrap_or_default(),
             )
             .fact(
                 "Country",
                 observed
-                    .and_then(|seen| seen.country)
+                    .and_then(|observed_attack| observed_attack.country)
                     .map(country_name)
                     .unwrap_or_default(),
             )
             .fact(
                 "User Agent",
                 observed
-                    .map(|seen| seen.user_agent.visible())
+                    .map(|observed_attack| observed_attack.user_agent.visible())
                     .unwrap_or_default(),
             )
             .link(
@@ -212,8 +212,10 @@ impl Writer<'_> {
                     "IP address {source} is blocked permanently; only your provider can end that"
                 ))
             } else {
-                let is_again = recorded.event.kind() == log_format::event::Kind::UnblockEnded;
-                is_again.then(|| format!("IP address {source} was unblocked, and is blocked again"))
+                let is_blocked_again =
+                    recorded.event.kind() == log_format::event::Kind::UnblockEnded;
+                is_blocked_again
+                    .then(|| format!("IP address {source} was unblocked, and is blocked again"))
             }
         });
         let [without_block, _] = action_texts_without_block(observed);

@@ -154,16 +154,16 @@ impl RenderedMail {
 
     fn html_table(&self) -> String {
         let mut rows = String::new();
-        for (place, row) in self.table.iter().enumerate() {
-            let (tag, look) = if place == 0 {
+        for (row_index, row) in self.table.iter().enumerate() {
+            let (tag, cell_css) = if row_index == 0 {
                 ("th", GREY_TEXT_CSS)
             } else {
                 ("td", TOP_BORDER_CSS)
             };
             rows.push_str("<tr>");
             for (column, cell) in (1..).zip(row) {
-                let side = if column == row.len() { "right" } else { "left" };
-                let style = format!("padding:5px 4px;{look};text-align:{side}");
+                let alignment = if column == row.len() { "right" } else { "left" };
+                let style = format!("padding:5px 4px;{cell_css};text-align:{alignment}");
                 _ = write!(rows, "<{tag} style=\"{style}\">{}</{tag}>", escaped(cell));
             }
             rows.push_str("</tr>\n");

@@ -83,8 +83,8 @@ impl<'a> Writer<'a> {
         } else {
             Audience::Viewer
         };
-        let shown = context.entry.as_ref().map(|entry| audience.copy_of(entry));
-        let entry = shown.as_ref();
+        let redacted_entry = context.entry.as_ref().map(|entry| audience.copy_of(entry));
+        let entry = redacted_entry.as_ref();
         let at = message.queued_at;
         let cause =
             |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));

@@ -99,15 +99,16 @@ impl Writer<'_> {
         mut records: Vec<&OutageRecord>,
         at: Timestamp,
     ) -> RenderedMail {
-        let missing = |record: &OutageRecord| record.phones.as_ref().map_or(0, PhonesBack::missing);
+        let missing_phones =
+            |record: &OutageRecord| record.phones.as_ref().map_or(0, PhonesBack::missing);
         records.sort_by_key(|record| {
             (
                 record.until.is_some(),
-                missing(record) == 0,
+                missing_phones(record) == 0,
                 &record.outage.subject.name,
             )
         });
-        let back = records
+        let back_count = records
             .iter()
             .filter(|record| record.until.is_some())
             .count();
@@ -117,8 +118,8 @@ impl Writer<'_> {
             .map(|record| record.length(at))
             .max();
         let title = match (
-            back == records.len(),
-            records.iter().all(|record| missing(record) == 0),
+            back_count == records.len(),
+            records.iter().all(|record| missing_phones(record) == 0),
         ) {
             (false, _) => "Servers Still Down After Takeover",
             (true, false) => "Phones Missing After Takeover",
@@ -135,9 +136,9 @@ impl Writer<'_> {
         } else {
             "servers of"
         };
-        let verb = if back == 1 { "is" } else { "are" };
+        let verb = if back_count == 1 { "is" } else { "are" };
         let lead = format!(
-            "{back} of {} {servers} {host} {verb} back.{}",
+            "{back_count} of {} {servers} {host} {verb} back.{}",
             records.len(),
             longest.unwrap_or_default()
         );
@@ -156,7 +157,7 @@ impl Writer<'_> {
                     .unwrap_or_default(),
             ]
         };
-        let head = [
+        let header_row = [
             "Server",
             "Customer",
             "Down for",
@@ -164,7 +165,7 @@ impl Writer<'_> {
             "Phones missing",
         ]
         .map(str::to_owned);
-        let rows = [head]
+        let rows = [header_row]
             .into_iter()
             .chain(records.iter().take(MAX_ROWS).map(cells))
             .collect();

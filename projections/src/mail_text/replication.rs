@@ -19,7 +19,7 @@ impl Writer<'_> {
         reason: Option<&Text>,
         at: Timestamp,
     ) -> RenderedMail {
-        let what = format!(
+        let subject_text = format!(
             "The replication of {} to {}",
             server.visible(),
             target.visible()
@@ -29,10 +29,14 @@ impl Writer<'_> {
                 .new_mail(
                     "Replication Failed",
                     at,
-                    format!("{what} has failed, so its replica is falling behind."),
+                    format!("{subject_text} has failed, so its replica is falling behind."),
                 )
                 .fact("Error", reason.visible()),
-            None => self.new_mail("Replication Recovered", at, format!("{what} works again.")),
+            None => self.new_mail(
+                "Replication Recovered",
+                at,
+                format!("{subject_text} works again."),
+            ),
         };
         mail.link("Open the console", self.url("/replication"))
     }
@@ -101,9 +105,9 @@ impl Writer<'_> {
         }: &RecoveryPointTested,
         at: Timestamp,
     ) -> RenderedMail {
-        let (title, what, page) = purpose_words_and_page(purpose);
-        let what = format!(
-            "A {what} of {} on {}",
+        let (title, snapshot_text, page) = purpose_words_and_page(purpose);
+        let snapshot_text = format!(
+            "A {snapshot_text} of {} on {}",
             visible(&subject.name),
             self.host_name(*host)
         );
@@ -112,13 +116,13 @@ impl Writer<'_> {
                 .new_mail(
                     &format!("{title} Failed Its Restore Test"),
                     at,
-                    format!("{what} has failed its restore test, so do not rely on it."),
+                    format!("{snapshot_text} has failed its restore test, so do not rely on it."),
                 )
                 .fact("Error", visible(&problem.detail)),
             None => self.new_mail(
                 &format!("{title} Passed Its Restore Test"),
                 at,
-                format!("{what} has passed its restore test again."),
+                format!("{snapshot_text} has passed its restore test again."),
             ),
         };
         mail.fact("ID", format!("{:.8}", point.to_string()))
@@ -131,7 +135,7 @@ impl Writer<'_> {
         lost: &RecoveryPointLost,
         at: Timestamp,
     ) -> RenderedMail {
-        let (title, what, page) = purpose_words_and_page(&lost.purpose);
+        let (title, noun, page) = purpose_words_and_page(&lost.purpose);
         let name = visible(&lost.subject.name);
         let host = self.host_name(lost.place.host);
         let count = entry
@@ -140,7 +144,7 @@ impl Writer<'_> {
             .filter(|recorded| recorded.event.kind() == Kind::RecoveryPointLost)
             .count();
         let lead = format!(
-            "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and no longer lists it."
+            "A {noun} of {name} is gone from its pool on {host}. Palisade did not remove it, and no longer lists it."
         );
         self.new_mail(&format!("{title} Lost"), at, lead)
             .fact("Taken", self.calendar.describe(lost.taken_at))

@@ -21,7 +21,7 @@ impl Writer<'_> {
         let devices = Vec::from_iter(
             self.views
                 .first_devices_of_day(since, at)
-                .filter(|line| line.customer == customer),
+                .filter(|device| device.customer == customer),
         );
         let first = devices.first()?;
         let accounts = counted(devices.len() as u64, "account");
@@ -36,8 +36,8 @@ impl Writer<'_> {
             .new_mail("Devices With Stale Credentials", at, lead)
             .with_subject_detail(&accounts)
             .fact("Customer", customer);
-        let mail = devices.iter().take(MAX_NAMED).fold(mail, |mail, line| {
-            mail.fact("Account", self.stale_device_text(line))
+        let mail = devices.iter().take(MAX_NAMED).fold(mail, |mail, device| {
+            mail.fact("Account", self.stale_device_text(device))
         });
         let left_out = devices.len().saturating_sub(MAX_NAMED);
         let mail = mail.fact(
@@ -53,7 +53,7 @@ impl Writer<'_> {
         Some(mail.note(advice).link("Open the console", link))
     }
 
-    fn stale_device_text(&self, line: &StaleDevice<'_>) -> String {
+    fn stale_device_text(&self, device: &StaleDevice<'_>) -> String {
         let StaleDevice {
             customer,
             account,
@@ -61,7 +61,7 @@ impl Writer<'_> {
             system,
             user_agent,
             ..
-        } = *line;
+        } = *device;
         // The provider's name for a system is not shown to its customer.
         let system = if customer == SYSTEM {
             self.system_label(system)

@@ -64,34 +64,38 @@ impl DayOfAttacks {
 
 impl Writer<'_> {
     /// The mail with the summary of a day, dated `at`.
-    pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> RenderedMail {
+    pub fn summary(&self, day: Day, attacks_of_day: &DayOfAttacks, at: Timestamp) -> RenderedMail {
         let title = "Daily Attack Summary";
-        let when = format!("{} ({})", day.describe(), self.calendar.name());
-        let mail = if found.attacks == 0 {
-            self.new_mail(title, at, format!("No attacks occurred on {when}."))
-                .with_subject_detail(&format!("no attacks on {day}"))
-        } else {
-            let attacks = counted(found.attacks, "attack");
-            let headings =
-                ["Attacker IP", "Country", "Method", "Victim IP", "Blocks"].map(str::to_owned);
-            let rows = found
-                .rows
-                .iter()
-                .map(|((source, attack, victim), (country, blocks))| {
-                    let country = country.map_or_else(|| "unknown".to_owned(), country_name);
-                    [
-                        source.to_string(),
-                        country,
-                        method(*attack),
-                        victim.to_string(),
-                        blocks.to_string(),
-                    ]
-                });
-            self.new_mail(title, at, format!("Palisade detected {attacks} on {when}."))
+        let day_text = format!("{} ({})", day.describe(), self.calendar.name());
+        let mail =
+            if attacks_of_day.attacks == 0 {
+                self.new_mail(title, at, format!("No attacks occurred on {day_text}."))
+                    .with_subject_detail(&format!("no attacks on {day}"))
+            } else {
+                let attacks = counted(attacks_of_day.attacks, "attack");
+                let headings =
+                    ["Attacker IP", "Country", "Method", "Victim IP", "Blocks"].map(str::to_owned);
+                let rows = attacks_of_day.rows.iter().map(
+                    |((source, attack, victim), (country, blocks))| {
+                        let country = country.map_or_else(|| "unknown".to_owned(), country_name);
+                        [
+                            source.to_string(),
+                            country,
+                            method(*attack),
+                            victim.to_string(),
+                            blocks.to_string(),
+                        ]
+                    },
+                );
+                self.new_mail(
+                    title,
+                    at,
+                    format!("Palisade detected {attacks} on {day_text}."),
+                )
                 .with_subject_detail(&format!("{attacks} on {day}"))
                 .table([headings].into_iter().chain(rows).collect())
-        };
-        let mail = match found.rows_left_out {
+            };
+        let mail = match attacks_of_day.rows_left_out {
             0 => mail,
             more => mail.note(format!(
                 "The attack log has {} more.",

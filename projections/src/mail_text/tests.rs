@@ -148,8 +148,8 @@ fn a_summary_counts_its_own_day_and_stays_small() {
         let entry = Writer::new(&views, "").entry(&[attack.into()], at);
         views.evolve(views.applied().next(), &entry);
     }
-    let found = DayOfAttacks::count(views.attacks.clone(), calendar, day);
-    let mail = Writer::new(&views, "https://pbx.example.net").summary(day, &found, end);
+    let attacks_of_day = DayOfAttacks::count(views.attacks.clone(), calendar, day);
+    let mail = Writer::new(&views, "https://pbx.example.net").summary(day, &attacks_of_day, end);
     assert_eq!(
         mail.subject,
         "Daily Attack Summary: 3001 attacks on 2026-10-25"

@@ -77,7 +77,7 @@ pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Re
         return None;
     };
     let pool = started.definition.pool.clone();
-    let ran = match compute.server(server) {
+    let fencing_report = match compute.server(server) {
         Some(_) => FencingReport::RanAlone {
             server,
             pool,
@@ -89,7 +89,7 @@ pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Re
             spec: Box::new(settings_of(&started.definition)),
         },
     };
-    (!compute.knows_volume_at(server, host)).then_some(Report::Fencing(ran))
+    (!compute.knows_volume_at(server, host)).then_some(Report::Fencing(fencing_report))
 }
 
 /// Minimal settings: enough to inspect a server's data, without its network.

@@ -50,12 +50,12 @@ impl Boot {
         self.started + MAJORITY_WAIT <= now
     }
 
-    pub(super) fn ask_sites(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
+    pub(super) fn ask_sites(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
         self.sites.get_or_insert_with(|| {
-            let names = at.compute.sites().map(|state| &state.site.name);
+            let names = context.compute.sites().map(|state| &state.site.name);
             let names = Vec::from_iter(
                 names
-                    .filter(|name| !at.compute.sent_to(name).is_empty())
+                    .filter(|name| !context.compute.sent_to(name).is_empty())
                     .cloned(),
             );
             effects.extend(names.iter().cloned().map(Effect::AskSite));
@@ -77,7 +77,7 @@ impl Boot {
     pub(super) fn holds(
         &mut self,
         planned: &PlannedAction,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         is_confirmed: bool,
         effects: &mut Vec<Effect>,
     ) -> bool {
@@ -88,21 +88,21 @@ impl Boot {
         match (&planned.name, &planned.action) {
             (ActionKey::Power(server), _) if planned.is_start => {
                 self.is_removed
-                    || !(is_confirmed || self.is_alone(at.now))
-                    || self.awaits_site(*server, at, effects)
+                    || !(is_confirmed || self.is_alone(context.now))
+                    || self.awaits_site(*server, context, effects)
             }
-            (ActionKey::Step(task, ..), Action::StartLeased(_)) => at
+            (ActionKey::Step(task, ..), Action::StartLeased(_)) => context
                 .compute
                 .task(*task)
                 .and_then(Task::server)
-                .is_some_and(|server| self.awaits_site(server, at, effects)),
+                .is_some_and(|server| self.awaits_site(server, context, effects)),
             // A snapshot for a copy would label outdated data with the current time. A host with an
             // old disk would also repeat the copies that it finds in the log while it catches up.
             (_, Action::Probed(server, ..))
             | (ActionKey::DetectChanges(server, _) | ActionKey::Routine(server, _), _) => {
-                self.awaits_site(*server, at, effects)
+                self.awaits_site(*server, context, effects)
                     || !is_confirmed
-                    || is_over(&planned.name, at.compute)
+                    || is_over(&planned.name, context.compute)
             }
             _ => false,
         }
@@ -111,18 +111,18 @@ impl Boot {
     fn awaits_site(
         &mut self,
         server: ServerId,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         effects: &mut Vec<Effect>,
     ) -> bool {
         self.sites
             .iter_mut()
             .flatten()
             .any(|(site, query)| match query {
-                SiteQuery::Open => at.compute.sent_to(site).contains(&server),
+                SiteQuery::Open => context.compute.sent_to(site).contains(&server),
                 SiteQuery::Answered(_, taken_over) if !taken_over.contains(&server) => false,
                 // The site lists a server until it has been notified of the failback.
                 SiteQuery::Answered(..)
-                    if at
+                    if context
                         .compute
                         .returned_from(site)
                         .iter()
@@ -131,7 +131,7 @@ impl Boot {
                     false
                 }
                 SiteQuery::Answered(since, _) => {
-                    if *since + SITE_INTERVAL <= at.now {
+                    if *since + SITE_INTERVAL <= context.now {
                         *query = SiteQuery::Open;
                         effects.push(Effect::AskSite(site.clone()));
                     }

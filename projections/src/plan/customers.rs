@@ -50,7 +50,7 @@ impl CustomerRules {
         );
         let mut ranges = flatten(&entries);
         ranges.retain(|(_, list)| list.is_some());
-        let of = |wanted| {
+        let ranges_on = |wanted| {
             ranges
                 .iter()
                 .filter(|(_, list)| *list == Some(wanted))
@@ -62,13 +62,13 @@ impl CustomerRules {
         Self {
             customer: customer.to_owned(),
             systems,
-            allowed: of(AddressList::Allow),
+            allowed: ranges_on(AddressList::Allow),
             unblocked: lists
                 .unblocks(now)
                 .map(|(address, _)| address)
                 .filter(is_unlisted)
                 .collect(),
-            denied: of(AddressList::Deny),
+            denied: ranges_on(AddressList::Deny),
             geo: lists.geo.clone(),
         }
     }

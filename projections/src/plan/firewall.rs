@@ -350,9 +350,10 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
         .map(|address| (address, to.of_address(address)))
         .collect();
     let mut denied = list_difference(&from.denied, &to.denied);
-    let stay = addresses.keys().map(|address| IpNet::from(*address));
+    let changed_networks = addresses.keys().map(|address| IpNet::from(*address));
     denied.extend(
-        stay.filter(|network| to.denied.contains(network))
+        changed_networks
+            .filter(|network| to.denied.contains(network))
             .map(|network| (network, Membership::Listed)),
     );
     let sources = from.at_systems.keys().chain(to.at_systems.keys());

@@ -123,30 +123,31 @@ fn submit(model: &mut Model, body: CommandBody) -> bool {
 /// Returns the number of servers and snapshots, and asserts that none has a loosened guard.
 fn count_guarded(model: &Model) -> usize {
     let compute = model.compute();
-    let all = compute
+    let specs = compute
         .servers()
         .map(|server| &server.profile)
         .chain(compute.points().map(|point| &point.profile));
-    all.inspect(|spec| {
-        assert!(
-            spec.address_filter() == AddressFilter::On && spec.allowed_addresses().is_empty(),
-            "{spec:?}"
-        );
-        assert!(
-            spec.priority() == 0 && spec.rules == OwnRules::default(),
-            "{spec:?}"
-        );
-        assert!(
-            ServerOption::process_limit(&spec.options) <= DEFAULT_PROCESSES,
-            "{spec:?}"
-        );
-        assert!(
-            ServerOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2,
-            "{spec:?}"
-        );
-        assert_eq!(spec.customer, SYSTEM);
-    })
-    .count()
+    specs
+        .inspect(|spec| {
+            assert!(
+                spec.address_filter() == AddressFilter::On && spec.allowed_addresses().is_empty(),
+                "{spec:?}"
+            );
+            assert!(
+                spec.priority() == 0 && spec.rules == OwnRules::default(),
+                "{spec:?}"
+            );
+            assert!(
+                ServerOption::process_limit(&spec.options) <= DEFAULT_PROCESSES,
+                "{spec:?}"
+            );
+            assert!(
+                ServerOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2,
+                "{spec:?}"
+            );
+            assert_eq!(spec.customer, SYSTEM);
+        })
+        .count()
 }
 
 /// Lets the provider import a manifest. Returns the number of new servers.

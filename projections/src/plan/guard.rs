@@ -14,7 +14,7 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
     if !compute.guards_hosts() {
         return Guard::default();
     }
-    let used = Vec::from_iter(
+    let used_networks = Vec::from_iter(
         compute
             .networks()
             .filter(|network| compute.servers_on(network).next().is_some()),
@@ -26,7 +26,7 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
         has_nat: compute.is_own(network) == Some(true) && compute.services_of(network).has_nat,
         reaches: compute.reaches_of(network).to_vec(),
     };
-    let name_servers = used
+    let name_servers = used_networks
         .iter()
         .flat_map(|network| compute.services_of(network).name_servers);
     let forwards = compute.forwards().filter_map(|(server, forwards)| {
@@ -34,7 +34,7 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
     });
     Guard {
         name_servers: Vec::from_iter(BTreeSet::from_iter(name_servers)),
-        networks: used.iter().map(guarded).collect(),
+        networks: used_networks.iter().map(guarded).collect(),
         servers: compute
             .servers_with_address()
             .map(|(address, server)| (address, server.id))

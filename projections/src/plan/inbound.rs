@@ -78,7 +78,12 @@ pub fn inbound(
     for server in servers {
         let mut phones = Vec::new();
         if server.profile.ports().names_phones() {
-            let addresses = Vec::from_iter(server.profile.addresses().map(|given| given.address));
+            let addresses = Vec::from_iter(
+                server
+                    .profile
+                    .addresses()
+                    .map(|nic_address| nic_address.address),
+            );
             let proven = addresses
                 .iter()
                 .filter_map(|address| proofs.get(address))
@@ -134,10 +139,10 @@ fn source_of(address: IpAddr) -> IpNet {
 fn limit_phones(servers: &mut [Admitted]) {
     let mut smallest_first = Vec::from_iter(servers.iter_mut().map(|server| &mut server.phones));
     smallest_first.sort_by_key(|phones| phones.len());
-    let mut places = Inbound::MAX_PHONES;
-    for (waiting, phones) in (1..=smallest_first.len()).rev().zip(smallest_first) {
-        phones.truncate(places / waiting);
-        places -= phones.len();
+    let mut free_slots = Inbound::MAX_PHONES;
+    for (servers_left, phones) in (1..=smallest_first.len()).rev().zip(smallest_first) {
+        phones.truncate(free_slots / servers_left);
+        free_slots -= phones.len();
     }
 }
 

@@ -40,22 +40,23 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
         );
     }
     hosts.extend(own_networks.map(|network| network.gateway));
-    let private: Vec<&ServerNetwork> = compute
+    let private_networks: Vec<&ServerNetwork> = compute
         .networks()
         .filter(|network| network.customer != SYSTEM)
         .collect();
-    let comes = |task: &&Task| matches!(&task.work, TaskKind::Move { to } | TaskKind::Takeover { to, .. } if to.host == host);
-    let coming: BTreeSet<_> = compute
+    let is_moving_here = |task: &&Task| matches!(&task.work, TaskKind::Move { to } | TaskKind::Takeover { to, .. } if to.host == host);
+    let incoming_servers: BTreeSet<_> = compute
         .open_tasks()
-        .filter(comes)
+        .filter(is_moving_here)
         .filter_map(Task::server)
         .collect();
     let reach = |server: &Server| {
         let customer = server.profile.customer.as_str();
-        let open = private
+        let open_networks = private_networks
             .iter()
             .filter(|network| compute.is_open_to(network, customer));
-        let networks = (customer != SYSTEM).then(|| open.map(|network| network.range).collect());
+        let networks =
+            (customer != SYSTEM).then(|| open_networks.map(|network| network.range).collect());
         Reach {
             server: server.id,
             networks,
@@ -65,13 +66,16 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
     let servers = || {
         compute
             .servers()
-            .filter(|server| server.place.host == host || coming.contains(&server.id))
+            .filter(|server| server.place.host == host || incoming_servers.contains(&server.id))
     };
     Isolation {
         hosts: hosts.into_iter().collect(),
         peer_ports: peer_ports.into_iter().collect(),
         console_ports: cluster.console_ports.into_iter().collect(),
-        private_networks: private.iter().map(|network| network.range).collect(),
+        private_networks: private_networks
+            .iter()
+            .map(|network| network.range)
+            .collect(),
         servers: servers().map(reach).collect(),
         unplugged: servers()
             .filter(|server| compute.is_suspended(server))

@@ -135,25 +135,25 @@ impl Lapses {
 
     fn has_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
-        let elected = leader.since;
+        let elected_at = leader.since;
         #[cfg(bug = "new_leader_trusts_its_silence")]
-        let elected = match log_format::planted::is_on("new_leader_trusts_its_silence") {
+        let elected_at = match log_format::planted::is_on("new_leader_trusts_its_silence") {
             true => Duration::ZERO,
-            false => elected,
+            false => elected_at,
         };
-        let heard = if host == leader.host {
+        let last_heard = if host == leader.host {
             Some(&leader.now)
         } else {
             self.heard.get(&host)
         };
-        let renewed = heard.map_or(elected, |heard| elected.max(*heard));
+        let renewed_at = last_heard.map_or(elected_at, |last_heard| elected_at.max(*last_heard));
         #[cfg(bug = "renewals_ignored")]
-        let renewed = if log_format::planted::is_on("renewals_ignored") {
-            elected
+        let renewed_at = if log_format::planted::is_on("renewals_ignored") {
+            elected_at
         } else {
-            renewed
+            renewed_at
         };
-        renewed + compute.wait_after_renewal(server) <= leader.now
+        renewed_at + compute.wait_after_renewal(server) <= leader.now
             && self.has_long_lease_ended(compute, server, leader)
     }
 

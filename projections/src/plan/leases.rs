@@ -170,7 +170,10 @@ impl Leases {
     /// The outcome of a renewal that began at `since` or later. `None` if there is none yet; a
     /// renewal then begins soon.
     pub fn renewal_since(&mut self, since: Duration) -> Option<Result<(), Problem>> {
-        let outcome = self.outcome.as_ref().filter(|(asked, _)| since <= *asked);
+        let outcome = self
+            .outcome
+            .as_ref()
+            .filter(|(asked_at, _)| since <= *asked_at);
         if outcome.is_none() {
             self.wanted = self.wanted.max(Some(since));
         }
@@ -236,22 +239,22 @@ impl Leases {
         })
     }
 
-    pub(super) fn advance(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
+    pub(super) fn advance(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
         if !matches!(self.phase, Phase::Resting)
             || self.has_left()
-            || self.finish_leaving(at, effects)
+            || self.finish_leaving(context, effects)
         {
             return;
         }
-        let since = at.compute.leases_of(self.host).since;
+        let since = context.compute.leases_of(self.host).since;
         let is_urgent = self
             .began
             .is_none_or(|(began, seen)| Some(began) < self.wanted || seen != since);
-        if is_urgent || self.next_time().is_some_and(|next| next <= at.now) {
-            self.began = Some((at.now, since));
-            if self.is_needed(at) {
-                self.phase = Phase::Confirming(at.now);
-                self.unrenewed_since.get_or_insert(at.now);
+        if is_urgent || self.next_time().is_some_and(|next| next <= context.now) {
+            self.began = Some((context.now, since));
+            if self.is_needed(context) {
+                self.phase = Phase::Confirming(context.now);
+                self.unrenewed_since.get_or_insert(context.now);
                 effects.push(Effect::Confirm);
             } else {
                 self.outcome = None;
@@ -261,16 +264,16 @@ impl Leases {
     }
 
     /// Whether a renewal would change anything. An idle host thus sends the cluster no requests.
-    fn is_needed(&self, at: HostContext<'_>) -> bool {
-        let known = at.compute.leases_of(self.host);
-        let has_news = !self.owns_policy(at.compute)
-            || (known.policy.absence, known.policy.seconds) != (None, self.seconds(at));
+    fn is_needed(&self, context: HostContext<'_>) -> bool {
+        let known = context.compute.leases_of(self.host);
+        let is_policy_outdated = !self.owns_policy(context.compute)
+            || (known.policy.absence, known.policy.seconds) != (None, self.seconds(context));
         let has_leases = || {
-            let lists = self.lists(at);
+            let lists = self.lists(context);
             !lists.revoked.is_empty()
                 || !lists.staged.is_empty()
                 || !lists.renewed.is_empty()
-                || (at
+                || (context
                     .compute
                     .servers()
                     .any(|server| server.place.host == self.host)
@@ -278,7 +281,7 @@ impl Leases {
         };
         self.wanted.is_some()
             || self.leaving.is_some()
-            || (self.has_policy(at.compute) && has_news)
+            || (self.has_policy(context.compute) && is_policy_outdated)
             || has_leases()
     }
 
@@ -295,40 +298,46 @@ impl Leases {
 
     /// The length of a lease, in seconds. A host holds leases from the moment it wants them until
     /// the log records that they have ended.
-    fn seconds(&self, at: HostContext<'_>) -> u32 {
+    fn seconds(&self, context: HostContext<'_>) -> u32 {
         match (
-            at.compute
+            context
+                .compute
                 .host(self.host)
                 .map_or(0, |known| known.lease_seconds),
-            at.lease_seconds,
+            context.lease_seconds,
         ) {
             (0, seconds) | (seconds, 0) => seconds,
             (logged, wanted) => logged.min(wanted),
         }
     }
 
-    fn lists(&self, at: HostContext<'_>) -> Lists {
-        Lists::of(at.compute, self.host, self.seconds(at), &self.spent)
+    fn lists(&self, context: HostContext<'_>) -> Lists {
+        Lists::of(
+            context.compute,
+            self.host,
+            self.seconds(context),
+            &self.spent,
+        )
     }
 
     /// Handles the result of asking a majority to confirm the state in `at`.
     pub fn confirmed(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         is_confirmed: bool,
         effects: &mut Vec<Effect>,
     ) {
-        let Phase::Confirming(asked) = self.phase else {
+        let Phase::Confirming(asked_at) = self.phase else {
             return;
         };
         self.phase = Phase::Resting;
         if !is_confirmed {
-            return self.go_on_alone(at, asked, effects);
+            return self.go_on_alone(context, asked_at, effects);
         }
-        let known = at.compute.leases_of(self.host);
+        let known = context.compute.leases_of(self.host);
         if self.inherited.is_none() {
             self.inherited = Some(known.since);
-            let servers = at
+            let servers = context
                 .compute
                 .servers()
                 .filter(|server| server.place.host == self.host);
@@ -337,15 +346,16 @@ impl Leases {
                 .collect();
         }
         self.spent.retain(|id, spent| {
-            at.compute
+            context
+                .compute
                 .server(*id)
                 .is_some_and(|server| server.waived_at == Some(*spent))
         });
-        self.report_absence(at, effects);
+        self.report_absence(context, effects);
         if known.policy.absence != Some(LeaseAbsence::ShutDown)
             && self.absence() != Some(LeaseAbsence::ShutDown)
         {
-            self.renew(at, asked, effects);
+            self.renew(context, asked_at, effects);
         }
     }
 
@@ -355,19 +365,19 @@ impl Leases {
 
     /// Takes the lease policy over from an earlier process, or reports to the cluster that this one
     /// stops.
-    fn report_absence(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
-        let HostLeases { policy, since } = at.compute.leases_of(self.host);
-        let seconds = self.seconds(at);
-        if !self.has_policy(at.compute) {
+    fn report_absence(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
+        let HostLeases { policy, since } = context.compute.leases_of(self.host);
+        let seconds = self.seconds(context);
+        if !self.has_policy(context.compute) {
             return;
         }
-        let is_inherited = !self.owns_policy(at.compute);
+        let is_inherited = !self.owns_policy(context.compute);
         let absence = match &mut self.leaving {
             Some(leaving) if !is_inherited => {
                 // An older engine service could let a late request bring the long lease back.
-                if let LeaseAbsence::Stopped(long) = &mut leaving.absence {
-                    *long = if self.unplugs.is_some() {
-                        seconds.max(*long)
+                if let LeaseAbsence::Stopped(long_lease_seconds) = &mut leaving.absence {
+                    *long_lease_seconds = if self.unplugs.is_some() {
+                        seconds.max(*long_lease_seconds)
                     } else {
                         seconds
                     };
@@ -375,7 +385,7 @@ impl Leases {
                 leaving.reported = leaving
                     .reported
                     .filter(|(replaced, _)| *replaced == since)
-                    .or(Some((since, at.now)));
+                    .or(Some((since, context.now)));
                 Some(leaving.absence)
             }
             _ if policy.absence == Some(LeaseAbsence::ShutDown) => None,
@@ -388,10 +398,10 @@ impl Leases {
         }));
     }
 
-    fn renew(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
-        let known = at.compute.leases_of(self.host);
-        let seconds = self.seconds(at);
-        let mut lists = self.lists(at);
+    fn renew(&mut self, context: HostContext<'_>, asked_at: Duration, effects: &mut Vec<Effect>) {
+        let known = context.compute.leases_of(self.host);
+        let seconds = self.seconds(context);
+        let mut lists = self.lists(context);
         let promised = if known.policy.seconds == 0 {
             seconds
         } else {
@@ -399,10 +409,10 @@ impl Leases {
         };
         // The lease counts from before the confirmation, so it ends before the wait of any later
         // takeover is over.
-        let begin = asked;
+        let begin = asked_at;
         #[cfg(bug = "lease_counts_from_answer")]
         let begin = if log_format::planted::is_on("lease_counts_from_answer") {
-            at.now
+            context.now
         } else {
             begin
         };
@@ -414,60 +424,65 @@ impl Leases {
         }
         let resumed = std::mem::take(&mut lists.resumed);
         let purpose = Purpose::Renewal {
-            asked,
+            asked: asked_at,
             known,
             seconds,
             resumed,
             staged: lists.staged.clone(),
         };
-        self.send(at, lists.into_grant(begin, promised), purpose, effects);
+        self.send(context, lists.into_grant(begin, promised), purpose, effects);
     }
 
     /// Continues without a majority, where only promises renew a lease. Leases that the log has
     /// waived are still released.
-    fn go_on_alone(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
+    fn go_on_alone(
+        &mut self,
+        context: HostContext<'_>,
+        asked: Duration,
+        effects: &mut Vec<Effect>,
+    ) {
         let problem = Problem::new(
             ProblemCode::TargetUnreachable,
             "no majority of the hosts answers",
         );
         self.note_outcome(asked, Err(problem));
-        let lists = self.lists(at);
+        let lists = self.lists(context);
         if let Some(leaving) = &mut self.leaving {
             leaving.failed_attempts = match lists.renewed.is_empty() {
                 true => MAX_ATTEMPTS_TO_LEAVE,
                 false => leaving.failed_attempts.saturating_add(1),
             };
         }
-        let policy = at.compute.leases_of(self.host).policy;
-        let asked = promises::questions(at.compute, &lists.renewed);
+        let policy = context.compute.leases_of(self.host).policy;
+        let asked = promises::questions(context.compute, &lists.renewed);
         let may_ask =
-            self.owns_policy(at.compute) && self.leaving.is_none() && policy.absence.is_none();
-        let seconds = self.seconds(at).min(policy.seconds);
+            self.owns_policy(context.compute) && self.leaving.is_none() && policy.absence.is_none();
+        let seconds = self.seconds(context).min(policy.seconds);
         if may_ask && policy.unplugs && !asked.is_empty() {
-            self.phase = Phase::Asking(at.now, seconds);
+            self.phase = Phase::Asking(context.now, seconds);
             effects.push(Effect::AskStandbys(seconds, asked));
         } else {
-            self.grant_alone(at, at.now, 0, &Promised::new(), effects);
+            self.grant_alone(context, context.now, 0, &Promised::new(), effects);
         }
     }
 
     /// Handles the standbys' answers to [`Effect::AskStandbys`], or its timeout.
     pub fn promised(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         promised: &Promised,
         effects: &mut Vec<Effect>,
     ) {
-        if let Phase::Asking(asked, seconds) = self.phase {
+        if let Phase::Asking(asked_at, seconds) = self.phase {
             self.phase = Phase::Resting;
-            self.grant_alone(at, asked, seconds, promised, effects);
+            self.grant_alone(context, asked_at, seconds, promised, effects);
         }
     }
 
     fn grant_alone(
         &mut self,
-        at: HostContext<'_>,
-        asked: Duration,
+        context: HostContext<'_>,
+        asked_at: Duration,
         seconds: u32,
         promised: &Promised,
         effects: &mut Vec<Effect>,
@@ -476,11 +491,12 @@ impl Leases {
             mut renewed,
             waived: released,
             ..
-        } = self.lists(at);
-        renewed.retain(|(id, _)| promises::is_promised(at.compute, self.host, *id, promised));
-        let has_news = !renewed.is_empty() || !released.is_empty();
-        if self.inherited.is_some() && has_news && self.absence() != Some(LeaseAbsence::ShutDown) {
-            let until = asked + Duration::from_secs(seconds.into());
+        } = self.lists(context);
+        renewed.retain(|(id, _)| promises::is_promised(context.compute, self.host, *id, promised));
+        let has_changes = !renewed.is_empty() || !released.is_empty();
+        if self.inherited.is_some() && has_changes && self.absence() != Some(LeaseAbsence::ShutDown)
+        {
+            let until = asked_at + Duration::from_secs(seconds.into());
             let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
             let grant = LeaseGrant {
                 until_millis,
@@ -488,15 +504,15 @@ impl Leases {
                 released,
                 ..LeaseGrant::default()
             };
-            self.send(at, grant, Purpose::Alone, effects);
+            self.send(context, grant, Purpose::Alone, effects);
         }
     }
 
     /// Takes the long lease once the log has this process's own report of its stop. The lease
     /// counts from before that report, so it ends before any other host's wait for it is over.
-    fn finish_leaving(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
-        let known = at.compute.leases_of(self.host);
-        let lists = || self.lists(at);
+    fn finish_leaving(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
+        let known = context.compute.leases_of(self.host);
+        let lists = || self.lists(context);
         let Some(leaving) = &self.leaving else {
             return false;
         };
@@ -506,17 +522,17 @@ impl Leases {
             .filter(|(replaced, _)| is_logged && *replaced != known.since);
         #[cfg(bug = "long_lease_before_report")]
         let reported = match log_format::planted::is_on("long_lease_before_report") {
-            true => Some((known.since, at.now)),
+            true => Some((known.since, context.now)),
             false => reported,
         };
         match (reported, leaving.absence) {
-            (Some(_), _) if Some(at.now) < leaving.next_grant => {}
-            (Some((_, asked)), LeaseAbsence::Stopped(seconds)) => {
-                let grant = lists().into_grant(asked, seconds);
-                self.send(at, grant, Purpose::Last, effects);
+            (Some(_), _) if Some(context.now) < leaving.next_grant => {}
+            (Some((_, asked_at)), LeaseAbsence::Stopped(seconds)) => {
+                let grant = lists().into_grant(asked_at, seconds);
+                self.send(context, grant, Purpose::Last, effects);
             }
             (None, _)
-                if self.has_policy(at.compute)
+                if self.has_policy(context.compute)
                     && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE =>
             {
                 return false;
@@ -534,7 +550,7 @@ impl Leases {
 
     fn send(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         mut grant: LeaseGrant,
         purpose: Purpose,
         effects: &mut Vec<Effect>,
@@ -543,14 +559,14 @@ impl Leases {
         self.releases = ConfirmedReleases::default();
         let releases = ConfirmedReleases::after(&grant);
         self.phase = Phase::Granting(Sent { purpose, releases });
-        grant.sequence = u64::try_from(at.now.as_nanos()).unwrap_or(u64::MAX);
+        grant.sequence = u64::try_from(context.now.as_nanos()).unwrap_or(u64::MAX);
         effects.push(Effect::Lease(EngineRequest::LeaseFrom(grant)));
     }
 
     /// Handles the engine service's answer to [`Effect::Lease`].
     pub fn granted(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         answer: Result<EngineResponse, Problem>,
         effects: &mut Vec<Effect>,
     ) {
@@ -570,15 +586,18 @@ impl Leases {
             (Purpose::Alone, _) => {}
             (Purpose::Last, answer) => {
                 if let Some(leaving) = &mut self.leaving {
-                    leaving.note_grant(answer.is_ok(), at.now);
+                    leaving.note_grant(answer.is_ok(), context.now);
                 }
-            }
-            (Purpose::Renewal { asked, .. }, Err(problem)) => {
-                self.note_outcome(asked, Err(problem))
             }
             (
                 Purpose::Renewal {
-                    asked,
+                    asked: asked_at, ..
+                },
+                Err(problem),
+            ) => self.note_outcome(asked_at, Err(problem)),
+            (
+                Purpose::Renewal {
+                    asked: asked_at,
                     known,
                     seconds,
                     mut resumed,
@@ -589,7 +608,8 @@ impl Leases {
                 self.unrenewed_since = None;
                 // A kernel that cannot unplug a server does not support the gateway fence either.
                 let is_arming = |id| {
-                    at.compute
+                    context
+                        .compute
                         .fence_of(id)
                         .is_some_and(|fence| fence.stage == FenceStage::Arming)
                 };
@@ -610,7 +630,7 @@ impl Leases {
                     absence: None,
                 };
                 let owns_policy = self.inherited != Some(known.since);
-                if self.has_policy(at.compute)
+                if self.has_policy(context.compute)
                     && owns_policy
                     && policy != known.policy
                     && self.leaving.is_none()
@@ -622,17 +642,17 @@ impl Leases {
                 }
                 // No server may start on a promise that an earlier process could still replace, or
                 // that this kernel does not keep.
-                if !self.has_policy(at.compute)
+                if !self.has_policy(context.compute)
                     || (owns_policy && (policy.unplugs || !known.policy.unplugs))
                 {
-                    self.note_outcome(asked, Ok(()));
+                    self.note_outcome(asked_at, Ok(()));
                 }
             }
         }
     }
 
-    fn note_outcome(&mut self, asked: Duration, outcome: Result<(), Problem>) {
-        self.wanted = self.wanted.filter(|wanted| asked < *wanted);
-        self.outcome = Some((asked, outcome));
+    fn note_outcome(&mut self, asked_at: Duration, outcome: Result<(), Problem>) {
+        self.wanted = self.wanted.filter(|wanted| asked_at < *wanted);
+        self.outcome = Some((asked_at, outcome));
     }
 }

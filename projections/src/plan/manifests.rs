@@ -44,11 +44,11 @@ impl Manifests<'_> {
     /// The manifest of the snapshot that a task has taken and is copying.
     pub fn of_copy(self, task: &Task) -> Option<Manifest> {
         let server = self.compute.server(task.server()?)?;
-        let taken = task.result_of(Step::Snapshot)?;
+        let snapshot_result = task.result_of(Step::Snapshot)?;
         Some(Manifest {
             point: Some(task.point()),
-            answers_sip: taken.output.has_answered(),
-            ..self.of_spec(server.id, &server.profile, taken.at)
+            answers_sip: snapshot_result.output.has_answered(),
+            ..self.of_spec(server.id, &server.profile, snapshot_result.at)
         })
     }
 

@@ -125,15 +125,15 @@ impl OpenDays {
         let rows = self.days.entry(day).or_default();
         let key = |row: &ServerUsage| (row.subject.id, row.subject.customer.clone());
         match rows.binary_search_by_key(&key(&row), key) {
-            Ok(place) => {
-                if let Some(held) = rows.get_mut(place) {
-                    *held = ServerUsage {
-                        usage: held.usage.and(row.usage),
+            Ok(index) => {
+                if let Some(existing) = rows.get_mut(index) {
+                    *existing = ServerUsage {
+                        usage: existing.usage.and(row.usage),
                         ..row.clone()
                     };
                 }
             }
-            Err(place) => rows.insert(place, row),
+            Err(index) => rows.insert(index, row),
         }
     }
 }
@@ -164,25 +164,25 @@ impl Meter {
         let last = self
             .read_at
             .replace((clocks.boot.to_owned(), clocks.uptime));
-        let passed = match last {
+        let elapsed = match last {
             _ if self.open.until == Timestamp::ZERO => return Duration::ZERO,
             Some((boot, uptime)) if boot == clocks.boot => clocks.uptime.saturating_sub(uptime),
             Some(_) | None => clocks.wall.since(self.open.until).min(clocks.uptime),
         };
-        let lead = clocks.wall.since(self.proven_time().after(passed));
-        let (known, left) = self.doubt;
-        let has_jumped = known + CLOCK_TOLERANCE < lead;
-        let left = if has_jumped {
+        let lead = clocks.wall.since(self.proven_time().after(elapsed));
+        let (known_lead, doubt_left) = self.doubt;
+        let has_jumped = known_lead + CLOCK_TOLERANCE < lead;
+        let doubt_left = if has_jumped {
             lead.min(LONGEST_DOUBT)
         } else {
-            left.saturating_sub(passed)
+            doubt_left.saturating_sub(elapsed)
         };
-        self.doubt = if lead > CLOCK_TOLERANCE && !left.is_zero() {
-            (lead, left)
+        self.doubt = if lead > CLOCK_TOLERANCE && !doubt_left.is_zero() {
+            (lead, doubt_left)
         } else {
             Default::default()
         };
-        passed
+        elapsed
     }
 
     /// Adds the usage since the last call. The first call only stores the counters, whose history
@@ -246,10 +246,10 @@ fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage,
         Counters::default()
     };
     // A sum over NICs shrinks when one is removed, which is not traffic.
-    let growth = |of: fn(&Counters) -> Option<u64>| {
-        of(&now)
+    let growth = |counter: fn(&Counters) -> Option<u64>| {
+        counter(&now)
             .unwrap_or(0)
-            .saturating_sub(of(&start).unwrap_or(0))
+            .saturating_sub(counter(&start).unwrap_or(0))
     };
     let running = match now.cpu_micros {
         Some(_) if is_same_run => elapsed,
@@ -315,21 +315,25 @@ fn shares(
 ) -> Vec<(u32, Share)> {
     let day_of = |at: Timestamp| calendar.day_of(at).0;
     let today = day_of(now).max(first_open.0);
-    let whole = now.since(from).as_nanos().max(1);
+    let total_nanos = now.since(from).as_nanos().max(1);
     let first = day_of(from)
         .max(first_open.0)
         .max(today.saturating_sub(MAX_DAYS));
-    let passed = |day: u32| {
+    let nanos_until = |day: u32| {
         calendar
             .start_of(Day(day))
             .since(from)
             .as_nanos()
-            .min(whole)
+            .min(total_nanos)
     };
     let share = |day: u32| Share {
-        from: if day == first { 0 } else { passed(day) },
-        until: if day == today { whole } else { passed(day + 1) },
-        whole,
+        from: if day == first { 0 } else { nanos_until(day) },
+        until: if day == today {
+            total_nanos
+        } else {
+            nanos_until(day + 1)
+        },
+        whole: total_nanos,
     };
     (first..=today).map(|day| (day, share(day))).collect()
 }

@@ -122,19 +122,23 @@ impl Reconciler {
 
     /// Does what is due. Call it when the state has changed, after each result, and at
     /// [`Self::next_time`].
-    pub fn advance(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
-        if !self.is_stopping && at.compute.host(self.host).is_some() {
-            self.boot.ask_sites(at, effects);
-            self.observe_if_due(at, effects);
-            self.advance_actions(at, effects);
-            let is_coming = |(name, (_, stage)): (&ActionKey, &(PlannedAction, Stage))| {
+    pub fn advance(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
+        if !self.is_stopping && context.compute.host(self.host).is_some() {
+            self.boot.ask_sites(context, effects);
+            self.observe_if_due(context, effects);
+            self.advance_actions(context, effects);
+            let is_pending_routine = |(name, (_, stage)): (&ActionKey, &(PlannedAction, Stage))| {
                 matches!(name, ActionKey::DetectChanges(..) | ActionKey::Routine(..))
                     && !matches!(stage, Stage::Rests(_))
             };
-            let is_complete = !self.is_observing && !self.actions.iter().any(is_coming);
-            effects.extend(self.batches.take(at.now, is_complete).map(Effect::Report));
+            let is_complete = !self.is_observing && !self.actions.iter().any(is_pending_routine);
+            effects.extend(
+                self.batches
+                    .take(context.now, is_complete)
+                    .map(Effect::Report),
+            );
         }
-        self.leases.advance(at, effects);
+        self.leases.advance(context, effects);
     }
 
     /// When the next step is due, unless the state changes or a result arrives first.
@@ -173,8 +177,13 @@ impl Reconciler {
     }
 
     /// Records which servers of this cluster a site runs; none if the site does not answer.
-    pub fn site_answered(&mut self, at: HostContext<'_>, site: &str, taken_over: Vec<ServerId>) {
-        self.boot.answered(site, taken_over, at.now);
+    pub fn site_answered(
+        &mut self,
+        context: HostContext<'_>,
+        site: &str,
+        taken_over: Vec<ServerId>,
+    ) {
+        self.boot.answered(site, taken_over, context.now);
     }
 
     /// Promises a host not to take these servers over for so many seconds, and returns the servers
@@ -182,13 +191,13 @@ impl Reconciler {
     /// that has ended.
     pub fn promise(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         holder: HostId,
         seconds: u32,
         servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
         if self.leases.is_confirmed() {
-            self.promises.give(at, holder, seconds, servers)
+            self.promises.give(context, holder, seconds, servers)
         } else {
             Vec::new()
         }
@@ -208,27 +217,27 @@ impl Reconciler {
         )
     }
 
-    fn observe_if_due(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
+    fn observe_if_due(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
         let has_ended = self
             .actions
             .values()
             .any(|(_, stage)| matches!(stage, Stage::Ended(_)));
-        let is_fresh = |(revision, asked)| {
-            revision == at.compute.revision() && at.now < asked + OBSERVE_INTERVAL
+        let is_fresh = |(revision, asked_at)| {
+            revision == context.compute.revision() && context.now < asked_at + OBSERVE_INTERVAL
         };
         if self.is_observing || (self.observed.is_some_and(is_fresh) && !has_ended) {
             return;
         }
         for (_, stage) in self.actions.values_mut() {
             if let Stage::Ended(rest) = *stage {
-                *stage = Stage::Rests(at.now + rest);
+                *stage = Stage::Rests(context.now + rest);
             }
         }
-        if let Some((asked, wanted)) = self.plan_from_last_answer(at) {
-            self.observed = Some((at.compute.revision(), asked));
-            return self.follow_plan(at, wanted, effects);
+        if let Some((asked_at, wanted)) = self.plan_from_last_answer(context) {
+            self.observed = Some((context.compute.revision(), asked_at));
+            return self.follow_plan(context, wanted, effects);
         }
-        self.observed = Some((at.compute.revision(), at.now));
+        self.observed = Some((context.compute.revision(), context.now));
         self.is_observing = true;
         effects.push(Effect::Observe);
     }
@@ -236,13 +245,16 @@ impl Reconciler {
     /// The planned actions and the time of the last query to the engine service, if no server is to
     /// be started or stopped, so that no new query is needed. A query inspects every server, and a
     /// job's run changes the state several times for each of them.
-    fn plan_from_last_answer(&self, at: HostContext<'_>) -> Option<(Duration, Vec<PlannedAction>)> {
-        let (_, asked) = self
+    fn plan_from_last_answer(
+        &self,
+        context: HostContext<'_>,
+    ) -> Option<(Duration, Vec<PlannedAction>)> {
+        let (_, asked_at) = self
             .observed
-            .filter(|(_, asked)| at.now < *asked + OBSERVE_INTERVAL)?;
-        let wanted = self.plan(at, Some(self.running.as_deref()?));
+            .filter(|(_, asked_at)| context.now < *asked_at + OBSERVE_INTERVAL)?;
+        let wanted = self.plan(context, Some(self.running.as_deref()?));
         let is_power = |planned: &PlannedAction| matches!(planned.name, ActionKey::Power(_));
-        (self.only_copies() && !wanted.iter().any(is_power)).then_some((asked, wanted))
+        (self.only_copies() && !wanted.iter().any(is_power)).then_some((asked_at, wanted))
     }
 
     /// Whether no action can have started or stopped a server since the last query.
@@ -255,7 +267,7 @@ impl Reconciler {
     /// Handles the engine service's list of running servers; `None` if the service does not answer.
     pub fn observed(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         running: Option<&[Running]>,
         effects: &mut Vec<Effect>,
     ) {
@@ -265,13 +277,13 @@ impl Reconciler {
             None
         };
         self.is_observing = false;
-        self.follow_plan(at, self.plan(at, running), effects);
+        self.follow_plan(context, self.plan(context, running), effects);
     }
 
-    fn plan(&self, at: HostContext<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
+    fn plan(&self, context: HostContext<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
         let mut planned = match self.boot.is_removed {
-            true => actions_after_removal(at.compute, running),
-            false => planned_actions(at.compute, self.host, running),
+            true => actions_after_removal(context.compute, running),
+            false => planned_actions(context.compute, self.host, running),
         };
         planned.retain(|planned| !self.copies_last_writes || is_part_of_copy(&planned.action));
         planned
@@ -279,7 +291,7 @@ impl Reconciler {
 
     fn follow_plan(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         wanted: Vec<PlannedAction>,
         effects: &mut Vec<Effect>,
     ) {
@@ -298,7 +310,7 @@ impl Reconciler {
                 }
                 Stage::Runs | Stage::Ended(_) => true,
                 Stage::Rests(until) => {
-                    at.now < *until
+                    context.now < *until
                         && wanted.is_none_or(|wanted| wanted.generation == known.generation)
                 }
                 Stage::Waits(_) | Stage::AwaitsRenewal(_) => {
@@ -315,20 +327,20 @@ impl Reconciler {
                 }
             }
         });
-        let mut full = Vec::new();
+        let mut full_kinds = Vec::new();
         for planned in wanted {
             // A round has hundreds of actions, and each call of `has_room_for` counts them all.
             let kind = discriminant(&planned.name);
             if self.actions.contains_key(&planned.name)
-                || (planned.name.is_batched() && full.contains(&kind))
+                || (planned.name.is_batched() && full_kinds.contains(&kind))
             {
                 continue;
             }
             if self.has_room_for(&planned) {
-                let stage = Stage::Waits(at.now + planned.after);
+                let stage = Stage::Waits(context.now + planned.after);
                 self.actions.insert(planned.name.clone(), (planned, stage));
             } else {
-                full.push(kind);
+                full_kinds.push(kind);
             }
         }
     }
@@ -347,44 +359,44 @@ impl Reconciler {
                     | Action::AwaitArrival(_)
             )
         };
-        let counts = |(planned, stage): &&(PlannedAction, Stage)| {
+        let counts_towards_limit = |(planned, stage): &&(PlannedAction, Stage)| {
             discriminant(&planned.name) == discriminant(&new.name)
                 && !is_cheap(planned)
                 && !matches!(stage, Stage::Ended(_) | Stage::Rests(_))
         };
-        let most = if matches!(new.name, ActionKey::Routine(..) | ActionKey::Spent(_)) {
+        let limit = if matches!(new.name, ActionKey::Routine(..) | ActionKey::Spent(_)) {
             MAX_ROUTINES
         } else {
             MAX_ACTIONS_PER_KIND
         };
-        is_cheap(new) || self.actions.values().filter(counts).count() < most
+        is_cheap(new) || self.actions.values().filter(counts_towards_limit).count() < limit
     }
 
-    fn advance_actions(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
-        let is_alone = self.boot.is_alone(at.now);
+    fn advance_actions(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
+        let is_alone = self.boot.is_alone(context.now);
         for (planned, stage) in self.actions.values_mut() {
-            if matches!(stage, Stage::Waits(until) if *until <= at.now) {
-                *stage = Stage::AwaitsRenewal(at.now);
+            if matches!(stage, Stage::Waits(until) if *until <= context.now) {
+                *stage = Stage::AwaitsRenewal(context.now);
             }
             let Stage::AwaitsRenewal(since) = *stage else {
                 continue;
             };
             if let ActionKey::Step(task, Step::MakeVolume, _) = planned.name
-                && let Some(until) = at
+                && let Some(until) = context
                     .compute
                     .task(task)
-                    .and_then(|task| self.promises.binding_until(at.compute, task))
-                && at.now < until
+                    .and_then(|task| self.promises.binding_until(context.compute, task))
+                && context.now < until
             {
                 *stage = Stage::Waits(until);
                 continue;
             }
             if self
                 .boot
-                .holds(planned, at, self.leases.is_confirmed(), effects)
+                .holds(planned, context, self.leases.is_confirmed(), effects)
             {
                 // A lease that was renewed before the wait may have expired by its end.
-                *stage = Stage::AwaitsRenewal(at.now);
+                *stage = Stage::AwaitsRenewal(context.now);
                 continue;
             }
             let renewal = if needs_renewal(&planned.action, self.host) {
@@ -393,9 +405,10 @@ impl Reconciler {
                 Some(Ok(()))
             };
             let Some(renewal) = renewal else { continue };
-            let is_wanted = !planned.is_start || is_still_wanted(at.compute, self.host, planned);
+            let is_wanted =
+                !planned.is_start || is_still_wanted(context.compute, self.host, planned);
             let action = if is_wanted {
-                action_after_renewal(planned, renewal, at, is_alone)
+                action_after_renewal(planned, renewal, context, is_alone)
             } else {
                 None
             };
@@ -408,7 +421,7 @@ impl Reconciler {
                     *stage = Stage::Runs;
                     effects.push(Effect::Run(Box::new(planned.clone())));
                 }
-                None => *stage = Stage::Rests(at.now + SHORT_RETRY_DELAY),
+                None => *stage = Stage::Rests(context.now + SHORT_RETRY_DELAY),
             }
         }
     }
@@ -484,7 +497,7 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
 fn action_after_renewal(
     planned: &PlannedAction,
     renewal: Result<(), Problem>,
-    at: HostContext<'_>,
+    context: HostContext<'_>,
     is_alone: bool,
 ) -> Option<Action> {
     match (&planned.action, renewal) {
@@ -495,11 +508,15 @@ fn action_after_renewal(
             planned.report(Err(problem)).map(Action::Report)
         }
         (Action::StartLeased(start @ EngineRequest::Start(epoch_token, _)), renewal) => {
-            let needs_no_lease = at.compute.server(epoch_token.server).is_some_and(|server| {
-                !at.compute.has_lease(server) || (planned.is_start && !at.compute.is_leased(server))
-            });
+            let needs_no_lease = context
+                .compute
+                .server(epoch_token.server)
+                .is_some_and(|server| {
+                    !context.compute.has_lease(server)
+                        || (planned.is_start && !context.compute.is_leased(server))
+                });
             let may_run = renewal.is_ok() || (is_alone && needs_no_lease);
-            (may_run && may_start(at.compute, start)).then(|| planned.action.clone())
+            (may_run && may_start(context.compute, start)).then(|| planned.action.clone())
         }
         (Action::Both(EngineRequest::Stop(epoch_token, _), second), Err(_)) => Some(Action::Both(
             EngineRequest::Stop(*epoch_token, 0),

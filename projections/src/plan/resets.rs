@@ -14,7 +14,7 @@ const KILL_SECONDS: u32 = 15;
 pub fn before(
     compute: &Compute,
     planned: &PlannedAction,
-    order: &EngineRequest,
+    engine_request: &EngineRequest,
     ports: impl FnOnce(&Server) -> Vec<u16>,
 ) -> Option<EngineRequest> {
     let task = if let ActionKey::Step(task, ..) = planned.name {
@@ -22,10 +22,10 @@ pub fn before(
     } else {
         None
     };
-    let (epoch_token, grace) = if let EngineRequest::Stop(epoch_token, grace) = order {
+    let (epoch_token, grace) = if let EngineRequest::Stop(epoch_token, grace) = engine_request {
         task.is_none_or(|task| task.work != TaskKind::Delete)
             .then_some((epoch_token, Some(*grace)))?
-    } else if let EngineRequest::Start(epoch_token, _) = order {
+    } else if let EngineRequest::Start(epoch_token, _) = engine_request {
         (planned.is_start || task.is_some()).then_some((epoch_token, None))?
     } else {
         return None;
@@ -41,8 +41,9 @@ pub fn before(
             .is_telephone_system(server)
             .then(|| request(server, ports, grace.saturating_add(KILL_SECONDS)))
     } else {
-        let boot = u32::try_from(server.boot_limit().as_secs()).unwrap_or(u32::MAX);
-        hides_boot(compute, server, !ports.is_empty()).then(|| request(server, Vec::new(), boot))
+        let boot_seconds = u32::try_from(server.boot_limit().as_secs()).unwrap_or(u32::MAX);
+        hides_boot(compute, server, !ports.is_empty())
+            .then(|| request(server, Vec::new(), boot_seconds))
     }
 }
 

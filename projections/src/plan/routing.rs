@@ -153,7 +153,7 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     let claim = |(address, holder): (IpAddr, &Holder)| {
         let server = compute.server(holder.server)?;
         let network = compute.network_with(address)?;
-        let behind = compute
+        let forwarded_servers = compute
             .servers_behind(address)
             .filter(|other| other.place.host == host);
         let server_network = if server.profile.has_address(address) {
@@ -173,7 +173,7 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
                 .has_address(address)
                 .then_some(server)
                 .into_iter()
-                .chain(behind)
+                .chain(forwarded_servers)
                 .map(|server| server.id)
                 .collect(),
             server_name: server.profile.name.clone(),
@@ -198,44 +198,46 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
 }
 
 /// The reports about what a host's engine service has seen and the log does not record yet.
-pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report> {
+pub fn unrecorded_reports(compute: &Compute, host: HostId, observed: RoutingReport) -> Vec<Report> {
     let lacks_route = |network: &&ServerNetwork| {
         let routing = compute.routing_of(network);
         routing
             .on_move
-            .map_or(routing.is_routed && !seen.has_bgp, |hook| {
-                seen.missing_hooks.contains(&hook)
+            .map_or(routing.is_routed && !observed.has_bgp, |hook| {
+                observed.missing_hooks.contains(&hook)
             })
     };
-    let mut found = BTreeSet::from_iter(seen.silent.iter().copied().map(HostFault::Tunnel));
-    found.extend(
+    let mut current_faults =
+        BTreeSet::from_iter(observed.silent.iter().copied().map(HostFault::Tunnel));
+    current_faults.extend(
         compute
             .networks()
             .filter(lacks_route)
             .map(|network| HostFault::Route(network.name.clone())),
     );
-    found.extend(
-        seen.taken_ports
+    current_faults.extend(
+        observed
+            .taken_ports
             .iter()
             .map(|(protocol, port)| HostFault::Port(*protocol, *port)),
     );
-    let known = compute.faults_of(host).map(|(fault, _)| fault);
-    let known = known.filter(|fault| {
+    let logged_faults = compute.faults_of(host).map(|(fault, _)| fault);
+    let logged_faults = logged_faults.filter(|fault| {
         matches!(
             fault,
             HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..)
         )
     });
-    let faults = known
-        .chain(&found)
-        .filter_map(|fault| compute.fault_report(host, fault.clone(), found.contains(fault)));
+    let faults = logged_faults.chain(&current_faults).filter_map(|fault| {
+        compute.fault_report(host, fault.clone(), current_faults.contains(fault))
+    });
     let hooks = BTreeSet::from_iter(
         compute
             .networks()
             .filter_map(|network| compute.routing_of(network).on_move),
     );
     let limits = hooks.into_iter().filter_map(|hook| {
-        let limit = seen
+        let limit = observed
             .hook_limits
             .iter()
             .find(|(name, _)| *name == hook)
@@ -247,10 +249,11 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) 
                 requests_per_hour: limit,
             })
     });
-    let encryption = seen
+    let encryption = observed
         .encryption
         .filter(|encryption| compute.is_encryption_unrecorded(host, encryption));
-    seen.results
+    observed
+        .results
         .into_iter()
         .filter(|result| compute.is_hook_result_unrecorded(host, result))
         .map(Report::Hook)

@@ -247,11 +247,13 @@ pub fn planned_actions(
         .open_tasks()
         .filter_map(|task| plan_task_step(compute, task, host));
     let servers = compute.servers_by_priority(host).into_iter();
-    let powers = servers.filter_map(|server| {
+    let power_actions = servers.filter_map(|server| {
         plan_power_action(
             compute,
             server,
-            running?.iter().find(|found| found.server == server.id),
+            running?
+                .iter()
+                .find(|running_server| running_server.server == server.id),
         )
     });
     let leftovers = compute.leftovers().filter(|(leftover, _)| {
@@ -261,7 +263,7 @@ pub fn planned_actions(
         routine.from.host == host && !shared::is_volume_in_doubt(compute, *server)
     });
     steps
-        .chain(powers)
+        .chain(power_actions)
         .chain(routines.map(|(server, routine)| plan_routine(server, routine)))
         .chain(
             leftovers.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover, running)),
@@ -275,10 +277,10 @@ pub(super) fn actions_after_removal(
     compute: &Compute,
     running: Option<&[Running]>,
 ) -> Vec<PlannedAction> {
-    let stop = |found: &Running| {
-        let stop = EngineRequest::Stop(epoch_token(compute, found.server)?, 0);
+    let stop = |running_server: &Running| {
+        let stop = EngineRequest::Stop(epoch_token(compute, running_server.server)?, 0);
         Some(PlannedAction::new(
-            ActionKey::Power(found.server),
+            ActionKey::Power(running_server.server),
             Action::Request(stop, None),
         ))
     };
@@ -289,12 +291,12 @@ pub(super) fn actions_after_removal(
 /// takeover has begun meanwhile, the server got no lease, and an engine that never had a lease for
 /// it would run it with no time limit.
 pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
-    let EngineRequest::Start(given, _) = start else {
+    let EngineRequest::Start(epoch_token, _) = start else {
         return false;
     };
     compute
-        .server(given.server)
-        .is_some_and(|server| server.is_on && server.epoch == given.epoch)
+        .server(epoch_token.server)
+        .is_some_and(|server| server.is_on && server.epoch == epoch_token.epoch)
 }
 
 /// Whether the current state still asks a host for a start that was planned from an older state.
@@ -307,7 +309,7 @@ pub(super) fn is_still_wanted(compute: &Compute, host: HostId, start: &PlannedAc
         .filter(|server| server.place.host == host);
     server_here
         .and_then(|server| plan_power_action(compute, server, None))
-        .is_some_and(|now| now.action == start.action)
+        .is_some_and(|current_action| current_action.action == start.action)
 }
 
 /// How long the target of a takeover waits from the moment at which it sees the task. The leader
@@ -341,13 +343,13 @@ pub fn expected_transfer(
 
 /// How urgent the heavy steps of a task are. A routine copy has no task.
 pub fn priority_of(compute: &Compute, task: TaskId) -> Priority {
-    let is_spare = |task: &Task| {
+    let is_background_work = |task: &Task| {
         matches!(
             task.work,
             TaskKind::Copy { .. } | TaskKind::RestoreTest { .. } | TaskKind::Tidy(_)
         )
     };
-    if compute.task(task).is_none_or(is_spare) {
+    if compute.task(task).is_none_or(is_background_work) {
         Priority::Background
     } else {
         Priority::Usual
@@ -396,22 +398,22 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
     if compute.host_with_blocking_leftover(task).is_some() {
         return None;
     }
-    let common = || {
-        let mut there = compute
+    let common_base = || {
+        let mut points_at_target = compute
             .points_of(server)
             .iter()
             .filter(|point| point.place == *to);
-        there
+        points_at_target
             .rfind(|point| compute.point(server, point.id, &task.at).is_some())
             .map(|point| point.id)
     };
     let (point, expected_base) = if task.step()? == Step::LastSend && task.sends_last_changes() {
-        (task.last_point(), common())
+        (task.last_point(), common_base())
     } else if task.step()? == Step::LastSend {
-        let is_third = task.output_of(Step::SecondSend).is_some();
+        let is_third_send = task.output_of(Step::SecondSend).is_some();
         (
             task.last_point(),
-            Some(if is_third {
+            Some(if is_third_send {
                 task.second_point()
             } else {
                 task.point()
@@ -424,7 +426,7 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
             task.step()
                 .filter(|step| *step == Step::Send)
                 .map(|_| task.point())?,
-            common(),
+            common_base(),
         )
     };
     Some(TransferRequest {
@@ -513,9 +515,9 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
     }
     if task.host() != host && compute.may_outwait_target(task) {
         // The VM runs at the target under a lease there, which is not renewed from now on.
-        let mut there = compute.server(task.server()?)?.clone();
-        there.place = task.work.target()?.clone();
-        there.is_on = true;
+        let mut server_at_target = compute.server(task.server()?)?.clone();
+        server_at_target.place = task.work.target()?.clone();
+        server_at_target.is_on = true;
         let lapsed = Report::Step {
             task: task.id,
             step,
@@ -523,7 +525,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
             result: Ok(Output::Lapsed),
         };
         return Some(PlannedAction {
-            after: takeover_wait(compute, &there),
+            after: takeover_wait(compute, &server_at_target),
             ..PlannedAction::new(name, Action::Report(lapsed))
         });
     }
@@ -536,11 +538,11 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
     let is_scheduled = |(plan, run): (&ScheduleState, &Run)| {
         run.slot.is_some() && plan.schedule.cycle_minutes >= 60
     };
-    let is_patient = task
+    let has_long_retry_delays = task
         .run()
         .and_then(|run| compute.run(run))
         .is_some_and(is_scheduled);
-    let pauses = if is_patient {
+    let pauses = if has_long_retry_delays {
         SCHEDULED_RETRY_DELAYS_SECONDS
     } else {
         RETRY_DELAYS_SECONDS
@@ -548,7 +550,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
     let pause = task
         .failures
         .checked_sub(1)
-        .and_then(|place| pauses.get(usize::from(place)).copied());
+        .and_then(|index| pauses.get(usize::from(index)).copied());
     let pause = pause.or_else(|| would_delay_boot(compute, task).then_some(HEAD_START_SECONDS));
     Some(PlannedAction {
         after: Duration::from_secs(pause.unwrap_or(0)),
@@ -559,22 +561,22 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
 /// Whether a task is about to copy a telephone system that is booting on its new host. The boot
 /// takes precedence, since phones wait for it.
 fn would_delay_boot(compute: &Compute, task: &Task) -> bool {
-    let is_unasked = task
+    let is_automatic = task
         .run()
         .and_then(|run| compute.run(run))
         .is_some_and(|(_, run)| run.command == HOUSEKEEPING);
-    let boots = |server: &Server| {
+    let is_booting = |server: &Server| {
         server.is_on
             && server.former_place.is_some()
             && compute.is_telephone_system(server)
             && task.started_at.since(server.condition.1).as_secs() < HEAD_START_SECONDS
     };
-    is_unasked
+    is_automatic
         && task.done.is_empty()
         && task
             .server()
             .and_then(|id| compute.server(id))
-            .is_some_and(boots)
+            .is_some_and(is_booting)
 }
 
 /// The action of a rollback's step that reads a backup in a repository.
@@ -588,7 +590,7 @@ fn repository_step(task: &Task, step: Step) -> Option<Action> {
 fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
     let token = || epoch_token(compute, task.server()?);
     let server = || compute.server(task.server()?);
-    let order = match (step, &task.work) {
+    let request = match (step, &task.work) {
         (
             Step::MakePool,
             TaskKind::MakePool {
@@ -648,13 +650,13 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
         (Step::Detach, _) => shared::detach(token()?, &task.at),
         _ => return None,
     };
-    Some(Action::Request(order, None))
+    Some(Action::Request(request, None))
 }
 
 fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
     let token = || epoch_token(compute, task.server()?);
     let server = || compute.server(task.server()?);
-    let order = match (step, &task.work) {
+    let request = match (step, &task.work) {
         (Step::MakePool, TaskKind::MakePool { kind, site }) => EngineRequest::MakePool {
             name: task.at.pool.clone(),
             kind: *kind,
@@ -763,7 +765,7 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _)
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
     };
-    Some(Action::Request(order, None))
+    Some(Action::Request(request, None))
 }
 
 fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
@@ -784,15 +786,15 @@ fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
 /// meantime may shorten them.
 fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
     let is_for_owner = matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. });
-    let usual = if is_for_owner {
+    let default_grace = if is_for_owner {
         server.profile.grace_seconds
     } else {
         compute.grace_for_provider(server)
     };
     if task.is_switched_off {
-        usual.min(server.stop_grace)
+        default_grace.min(server.stop_grace)
     } else {
-        usual
+        default_grace
     }
 }
 
@@ -858,7 +860,7 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
         epoch: task.epoch,
     };
     let of = task.reads()?;
-    let from = |point: RecoveryPointId| Contents::Point { of, point };
+    let contents_of = |point: RecoveryPointId| Contents::Point { of, point };
     let (epoch_token, contents, secret) = match &task.work {
         TaskKind::Create {
             source, password, ..
@@ -870,15 +872,17 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
             };
             (epoch_token, contents, password.clone())
         }
-        TaskKind::Clone { .. } => (epoch_token, from(task.point()), None),
-        TaskKind::Move { .. } => (epoch_token, from(task.last_point()), None),
+        TaskKind::Clone { .. } => (epoch_token, contents_of(task.point()), None),
+        TaskKind::Move { .. } => (epoch_token, contents_of(task.last_point()), None),
         TaskKind::Takeover { .. } if task.has_sent_last_changes() => {
-            (epoch_token, from(task.last_point()), None)
+            (epoch_token, contents_of(task.last_point()), None)
         }
         TaskKind::Restore { point, .. } | TaskKind::Takeover { point, .. } => {
-            (epoch_token, from(*point), None)
+            (epoch_token, contents_of(*point), None)
         }
-        TaskKind::RestoreTest { point } => (restore_test_epoch_token(task), from(*point), None),
+        TaskKind::RestoreTest { point } => {
+            (restore_test_epoch_token(task), contents_of(*point), None)
+        }
         TaskKind::MakePool { .. }
         | TaskKind::ChangePool(_)
         | TaskKind::Delete
@@ -1007,9 +1011,9 @@ fn plan_power_action(
         server: server.id,
         epoch: server.epoch,
     };
-    let known = &server.condition.0;
+    let logged_condition = &server.condition.0;
     let is_shared = compute.is_shared(&server.place);
-    let tell = |condition| {
+    let report_condition = |condition| {
         Action::Report(Report::Condition {
             server: server.id,
             generation: server.generation,
@@ -1032,7 +1036,7 @@ fn plan_power_action(
             Action::Request(EngineRequest::SetMac(epoch_token, nic.mac), None)
         }
         (true, Some(running), _)
-            if server.is_reconciled && *known == Condition::Running(running.mac) =>
+            if server.is_reconciled && *logged_condition == Condition::Running(running.mac) =>
         {
             return None;
         }
@@ -1041,14 +1045,16 @@ fn plan_power_action(
         (true, Some(_), _) if is_shared && !server.is_reconciled => {
             Action::Request(start_request(compute, server), None)
         }
-        (true, Some(running), _) => tell(Condition::Running(running.mac)),
+        (true, Some(running), _) => report_condition(Condition::Running(running.mac)),
         // The renewal also releases a lease from an earlier stay on this host, which would block
         // the start.
         (true, None, _) if compute.is_leased(server) || is_arriving(server) => {
             Action::StartLeased(start_request(compute, server))
         }
         (true, None, _) => Action::Request(start_request(compute, server), None),
-        (false, None, _) if server.is_reconciled && matches!(known, Condition::Stopped(_)) => {
+        (false, None, _)
+            if server.is_reconciled && matches!(logged_condition, Condition::Stopped(_)) =>
+        {
             return None;
         }
         (false, ..)
@@ -1061,7 +1067,8 @@ fn plan_power_action(
         }
         (false, ..) => Action::Request(EngineRequest::Stop(epoch_token, server.stop_grace), None),
     };
-    let is_restart = server.is_on && running.is_none() && matches!(known, Condition::Running(_));
+    let is_restart =
+        server.is_on && running.is_none() && matches!(logged_condition, Condition::Running(_));
     Some(PlannedAction {
         generation: server.generation,
         is_restart,
@@ -1085,20 +1092,21 @@ fn plan_leftover_removal(
         server,
         remains,
     } = leftover.clone();
-    let runs = || {
-        running.map(|all| {
-            all.iter()
-                .any(|other_running| other_running.server == server)
+    let is_running = || {
+        running.map(|running_servers| {
+            running_servers
+                .iter()
+                .any(|running_server| running_server.server == server)
         })
     };
     let has_second = || shared::has_second_volume(compute, server, place.host);
     let action = match remains {
         LeftoverKind::Attachment(_) if has_second() => return None,
-        LeftoverKind::Diverged(..) if has_second() && !runs()? => return None,
+        LeftoverKind::Diverged(..) if has_second() && !is_running()? => return None,
         // A move or a takeover that was undone may have taken the image from this host.
         LeftoverKind::Diverged(epoch, point)
             if compute.is_shared(&place)
-                && !runs()?
+                && !is_running()?
                 && let Some(attach) =
                     shared::attach_abandoned(compute, EpochToken { server, epoch }, &place) =>
         {
@@ -1140,7 +1148,7 @@ fn plan_leftover_removal(
         }
         LeftoverKind::Snapshot(point) => {
             // Keep the snapshot while a task may use it as a transfer's base or to create a volume.
-            let uses = |task: &Task| {
+            let needs_snapshot = |task: &Task| {
                 let is_reading = matches!(
                     task.step(),
                     Some(
@@ -1156,7 +1164,7 @@ fn plan_leftover_removal(
                 let is_rolled_back_to = matches!(task.work, TaskKind::Rollback { point: recovery_point, .. } if recovery_point == point);
                 task.reads() == Some(server) && (is_reading || is_rolled_back_to)
             };
-            if compute.open_tasks().any(uses)
+            if compute.open_tasks().any(needs_snapshot)
                 || compute
                     .routine_of(server)
                     .is_some_and(|routine| routine.has_changed)
@@ -1173,10 +1181,10 @@ fn plan_leftover_removal(
             )
         }
     };
-    let name = if compute.is_spent(leftover) {
+    let action_key = if compute.is_spent(leftover) {
         ActionKey::Spent
     } else {
         ActionKey::Clear
     };
-    Some(PlannedAction::new(name(leftover.clone()), action))
+    Some(PlannedAction::new(action_key(leftover.clone()), action))
 }

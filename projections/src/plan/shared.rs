@@ -39,11 +39,11 @@ pub(super) fn attach_for(
     let profile = booted
         .map(|point| &point.profile)
         .or(task.profile.as_ref())?;
-    let usual = attachment(epoch_token, task.work.target().unwrap_or(&task.at), profile);
+    let base_attachment = attachment(epoch_token, task.work.target().unwrap_or(&task.at), profile);
     Some(EngineRequest::Shared(SharedRequest::Attach(Attachment {
         is_new: !task.keeps_volume(),
         is_restore_test,
-        ..usual
+        ..base_attachment
     })))
 }
 
@@ -107,7 +107,7 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
         .abandoned_on(place.host)
         .find(|(server_id, _)| server_id == server)
         .map(|(_, profile)| profile);
-    let kept = compute
+    let snapshot_spec = compute
         .points_of(*server)
         .iter()
         .find(|point| point.place == *place)
@@ -119,7 +119,7 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
                 epoch,
             },
             pool: place.pool.clone(),
-            engine: abandoned.or(kept).map(|profile| profile.engine),
+            engine: abandoned.or(snapshot_spec).map(|profile| profile.engine),
             keep_as: remains.kept_as(),
         }))
     })

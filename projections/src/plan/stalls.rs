@@ -62,7 +62,7 @@ pub struct Stalls(BTreeMap<HostId, Seen>);
 impl Stalls {
     /// Records the progress of all hosts whose pings arrive now. A silence restarts the count,
     /// since a host that returns needs a moment to renew its leases.
-    pub fn follow(&mut self, heard: impl Iterator<Item = (HostId, Progress)>, now: Duration) {
+    pub fn follow(&mut self, pings: impl Iterator<Item = (HostId, Progress)>, now: Duration) {
         let seen = |(
             host,
             Progress {
@@ -72,12 +72,17 @@ impl Stalls {
             },
         )| {
             let before = self.0.get(&host);
-            let same = before.filter(|before| before.applied == applied);
+            let before_if_unchanged = before.filter(|before| before.applied == applied);
             let seen = Seen {
                 applied,
-                stuck_since: is_behind
-                    .then(|| same.and_then(|same| same.stuck_since).unwrap_or(now)),
-                has_risen: same.map_or(before.is_some(), |same| same.has_risen),
+                stuck_since: is_behind.then(|| {
+                    before_if_unchanged
+                        .and_then(|before_if_unchanged| before_if_unchanged.stuck_since)
+                        .unwrap_or(now)
+                }),
+                has_risen: before_if_unchanged.map_or(before.is_some(), |before_if_unchanged| {
+                    before_if_unchanged.has_risen
+                }),
                 missing_since: misses_renewals.then(|| {
                     before
                         .and_then(|before| before.missing_since)
@@ -86,21 +91,21 @@ impl Stalls {
             };
             (host, seen)
         };
-        self.0 = heard.map(seen).collect();
+        self.0 = pings.map(seen).collect();
     }
 
     /// The stalls that have begun or ended. Nothing counts from before the leader's election, since
     /// no host could renew a lease without a leader.
     pub fn due(&self, compute: &Compute, elected_at: Duration, now: Duration) -> Vec<Report> {
         let report = |(host, seen): (&HostId, &Seen)| {
-            let lasted = seen.stalled_for(now).min(now.saturating_sub(elected_at));
+            let stalled_for = seen.stalled_for(now).min(now.saturating_sub(elected_at));
             let is_expected = compute.capabilities_of(*host).is_ok() && !compute.is_away(*host);
             #[cfg(bug = "stall_untold")]
             let is_expected = is_expected && !log_format::planted::is_on("stall_untold");
             let seconds = match compute.fault_since(*host, &HostFault::Stalled) {
                 Some(_) => seen.is_keeping_up(now).then_some(None)?,
-                None if lasted >= STALLED_AFTER && is_expected => {
-                    u32::try_from(lasted.as_secs()).ok()
+                None if stalled_for >= STALLED_AFTER && is_expected => {
+                    u32::try_from(stalled_for.as_secs()).ok()
                 }
                 None => return None,
             };

@@ -91,15 +91,18 @@ impl Collector {
     /// Processes the next entry of the log.
     pub fn take(&mut self, mut envelope: Envelope) -> Result<(), EnvelopeError> {
         // Events that expire in the log must not survive in a state backup.
-        envelope
-            .events
-            .retain(|old| !old.event.expires() && !matches!(old.event, Event::Erased(_)));
+        envelope.events.retain(|recorded_event| {
+            !recorded_event.event.expires() && !matches!(recorded_event.event, Event::Erased(_))
+        });
         self.take_record(&envelope)?;
-        for old in envelope.events {
-            if old.event.kind() == Kind::CustomerKept {
-                self.take_removal(old.event, envelope.accepted_at);
-            } else if let Some(event) = self.kept(old.event) {
-                self.history.push(Recorded { event, ..old });
+        for recorded_event in envelope.events {
+            if recorded_event.event.kind() == Kind::CustomerKept {
+                self.take_removal(recorded_event.event, envelope.accepted_at);
+            } else if let Some(event) = self.kept(recorded_event.event) {
+                self.history.push(Recorded {
+                    event,
+                    ..recorded_event
+                });
             }
         }
         Ok(())
@@ -108,11 +111,11 @@ impl Collector {
     /// The events of the state. The records come first, since each shows the values before it.
     pub fn finish(self) -> Vec<Recorded> {
         let records = self.records.into_iter().flat_map(|(_, parts)| parts);
-        let made = |event| recorded(event, self.saved_at);
+        let to_recorded = |event| recorded(event, self.saved_at);
         records
-            .map(made)
+            .map(to_recorded)
             .chain(self.history)
-            .chain(self.present.into_iter().map(made))
+            .chain(self.present.into_iter().map(to_recorded))
             .collect()
     }
 
@@ -188,14 +191,16 @@ impl Collector {
         // valid again.
         if let Event::Account(account) = &mut event
             && let AccountEvent::TotpEnrolled(enrolled) = &mut **account
-            && let Some(now) = self
+            && let Some(current_totp) = self
                 .accounts
                 .user(enrolled.user.id)
                 .and_then(|user| user.totp.as_ref())
-            && now.seed == enrolled.seed
+            && current_totp.seed == enrolled.seed
         {
-            enrolled.step = now.step;
-            enrolled.recovery_codes.clone_from(&now.recovery_codes);
+            enrolled.step = current_totp.step;
+            enrolled
+                .recovery_codes
+                .clone_from(&current_totp.recovery_codes);
         }
         kinds::has_history(event.kind()).then_some(event)
     }
@@ -259,11 +264,11 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
         if let Some(removed_at) = named_removal(&mut next.event) {
             *removed_at = removals.get(removed_at).copied().unwrap_or(*removed_at);
         }
-        if let Some((_, open)) = entries
+        if let Some((_, last_entry)) = entries
             .last_mut()
-            .filter(|(_, open)| joins(open, &next.event))
+            .filter(|(_, last_entry)| joins(last_entry, &next.event))
         {
-            open.push(next);
+            last_entry.push(next);
             continue;
         }
         let at = Timestamp::from_nanos(first.nanos().saturating_add(entries.len() as u64));
@@ -277,16 +282,16 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
 
 /// Whether an event goes into the same entry as the events before it. An audit record gets an entry
 /// of its own.
-fn joins(open: &[Recorded], event: &Event) -> bool {
+fn joins(entry_events: &[Recorded], event: &Event) -> bool {
     if let Some(carried) = Carried::part_in(event) {
         return carried.part != 0;
     }
-    let is_record = open
+    let is_record = entry_events
         .first()
         .is_some_and(|first| first.event.kind() == Kind::RecordCarried);
     // The times of these events distinguish customers with the same name.
     let needs_new_time = matches!(event.kind(), Kind::CustomerCreated | Kind::CustomerKept);
-    !is_record && !needs_new_time && open.len() < EVENTS_AT_ONCE
+    !is_record && !needs_new_time && entry_events.len() < EVENTS_AT_ONCE
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events name a removal")]

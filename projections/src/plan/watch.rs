@@ -64,11 +64,11 @@ impl Watch {
             .engine_hosts()
             .filter(|host| *host != self.host)
             .filter(is_suspect);
-        let asked = suspects.flat_map(|host| compute.servers_at(host));
-        let asked = asked
+        let servers_to_probe = suspects.flat_map(|host| compute.servers_at(host));
+        let servers_to_probe = servers_to_probe
             .filter(|server| server.is_on && self.stands_by(compute, server))
             .map(|server| (server, WatchMode::Ask));
-        let claimed = takeovers.iter().filter_map(|task| {
+        let servers_to_claim = takeovers.iter().filter_map(|task| {
             let has_waited = self
                 .waiting
                 .get(&task.id)
@@ -80,8 +80,8 @@ impl Watch {
             };
             Some((compute.server(task.server()?)?, mode))
         });
-        for (server, mode) in asked
-            .chain(claimed)
+        for (server, mode) in servers_to_probe
+            .chain(servers_to_claim)
             .filter(|(server, _)| compute.fence_of(server.id).is_some())
         {
             let order = order_for(
@@ -142,11 +142,11 @@ impl Watch {
         &self.verdicts
     }
 
-    fn note_verdicts(&mut self, found: &Findings) {
-        for (name, path) in &found.paths {
+    fn note_verdicts(&mut self, findings: &Findings) {
+        for (name, path) in &findings.paths {
             let verdict = match path.gateway {
                 Some(_) => ProbeVerdict::Answered,
-                None if found.outvoted.contains(name) => ProbeVerdict::Outvoted,
+                None if findings.outvoted.contains(name) => ProbeVerdict::Outvoted,
                 None => ProbeVerdict::Lost,
             };
             self.verdicts.insert(name.clone(), verdict);
@@ -161,8 +161,9 @@ impl Watch {
     /// The servers that this host has taken over and still claims. The claims continue until the
     /// former host has stopped its instance, so that an overlap ends as soon as any frame passes.
     fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
-        compute.leftovers().filter_map(move |(left, task)| {
-            let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) = left.remains
+        compute.leftovers().filter_map(move |(leftover, task)| {
+            let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) =
+                leftover.remains
             else {
                 return None;
             };
@@ -172,14 +173,20 @@ impl Watch {
             }
             // The state forgets old tasks, and a host may be away for longer.
             let is_takeover = compute.task(task?).is_none_or(|task| {
-                matches!(task.work, TaskKind::Takeover { .. }) && task.at == left.place
+                matches!(task.work, TaskKind::Takeover { .. }) && task.at == leftover.place
             });
             let server = compute
-                .server(left.server)
-                .filter(|server| is_takeover && server.place.host != left.place.host)?;
+                .server(leftover.server)
+                .filter(|server| is_takeover && server.place.host != leftover.place.host)?;
             let is_concerned = server.place.host == self.host || self.stands_by(compute, server);
-            (is_concerned && left.place.host != self.host).then_some(())?;
-            order_for(compute, server, left.place.host, epoch, WatchMode::Replace)
+            (is_concerned && leftover.place.host != self.host).then_some(())?;
+            order_for(
+                compute,
+                server,
+                leftover.place.host,
+                epoch,
+                WatchMode::Replace,
+            )
         })
     }
 
@@ -189,8 +196,8 @@ impl Watch {
         let is_wanted = |network: &&ServerNetwork| {
             compute.is_probed(network) || fenced.contains(network.name.as_str())
         };
-        let mut all = Vec::from_iter(compute.networks().filter(is_wanted));
-        all.sort_by_cached_key(|network| {
+        let mut networks = Vec::from_iter(compute.networks().filter(is_wanted));
+        networks.sort_by_cached_key(|network| {
             (
                 !fenced.contains(network.name.as_str()),
                 compute.servers_on(network).next().is_none(),
@@ -234,7 +241,8 @@ impl Watch {
                     .any(|server| server.is_on && server.place.host == self.host),
             })
         };
-        all.into_iter()
+        networks
+            .into_iter()
             .filter_map(probed)
             .take(MAX_PROBED_NETWORKS)
             .collect()
@@ -245,17 +253,17 @@ impl Watch {
         &mut self,
         compute: &Compute,
         orders: &Orders,
-        found: &Findings,
+        findings: &Findings,
         now: Duration,
     ) -> Vec<Report> {
-        self.note_verdicts(found);
-        let paths = found
+        self.note_verdicts(findings);
+        let paths = findings
             .paths
             .iter()
             .filter_map(|(name, path)| self.path_report(compute, name, path));
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
-        let seen = BTreeMap::from_iter(
-            found
+        let statuses = BTreeMap::from_iter(
+            findings
                 .watch_statuses
                 .iter()
                 .map(|message| (message.server, message)),
@@ -264,12 +272,12 @@ impl Watch {
             let is_asked = |watched_server: &WatchedServer| {
                 (watched_server.server, watched_server.holder) == (server.id, server.place.host)
             };
-            let status = seen.get(&server.id).copied()?;
+            let status = statuses.get(&server.id).copied()?;
             (orders.watched.iter().any(is_asked) && status.epoch == compute.settled_epoch(server))
                 .then_some(status)
         };
         let logged = BTreeMap::from_iter(compute.answers_to(self.host));
-        let news = |server: &Server| {
+        let changed_answer = |server: &Server| {
             let known = logged.get(&server.id).copied();
             let is_down = compute.down_since(server.place.host).is_some();
             let answer = match watch_status(server) {
@@ -278,16 +286,16 @@ impl Watch {
                     .answers
                     .filter(|answers| !answers || is_down || known.is_some()),
                 // The findings predate the last change of the server's epoch.
-                None if seen.contains_key(&server.id) => known,
+                None if statuses.contains_key(&server.id) => known,
                 None => None,
             };
             (answer != known).then_some((server.id, server.place.host, answer))
         };
-        let ids = BTreeSet::from_iter(seen.keys().chain(logged.keys()));
+        let ids = BTreeSet::from_iter(statuses.keys().chain(logged.keys()));
         let answers = ids
             .into_iter()
             .filter_map(|id| compute.server(*id))
-            .filter_map(news);
+            .filter_map(changed_answer);
         let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
             let task = compute.task(*id).filter(|task| compute.may_lapse(task))?;
@@ -318,7 +326,7 @@ impl Watch {
         &self,
         compute: &Compute,
         network: &str,
-        found: &GuestPath,
+        found_path: &GuestPath,
     ) -> Option<(String, GuestPath)> {
         let is_lost = compute.is_loss(compute.network(network)?, *self.verdicts.get(network)?);
         // The fault must be reported first. Otherwise the cluster would mistake the loss for a
@@ -333,14 +341,14 @@ impl Watch {
         let known = compute.path_of(self.host, network);
         let mut peers =
             BTreeMap::from_iter(known.iter().flat_map(|known| known.peers.iter().copied()));
-        peers.extend(found.peers.iter().copied());
+        peers.extend(found_path.peers.iter().copied());
         let peers = peers
             .into_iter()
             .filter(|(peer, _)| !compute.is_removed(*peer))
             .collect();
         let path = GuestPath {
             peers,
-            ..found.clone()
+            ..found_path.clone()
         };
         (known != Some(&path)).then(|| (network.to_owned(), path))
     }
@@ -353,7 +361,7 @@ fn order_for(
     epoch: Epoch,
     mode: WatchMode,
 ) -> Option<WatchedServer> {
-    let first = || {
+    let first_address = || {
         server
             .profile
             .addresses()
@@ -363,16 +371,16 @@ fn order_for(
     let (network, address) = compute
         .fence_of(server.id)
         .map(|fence| (&fence.network, fence.address))
-        .or_else(first)?;
+        .or_else(first_address)?;
     let is_probed =
         compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
     // A running server keeps its NIC until its host learns of a change, or of the NIC's removal.
-    let running = if let Condition::Running(mac) = server.condition.0 {
+    let running_mac = if let Condition::Running(mac) = server.condition.0 {
         mac
     } else {
         None
     };
-    let mac = running
+    let mac = running_mac
         .or(server.profile.nics.first().map(|nic| nic.mac))
         .unwrap_or(Mac([0; 6]));
     is_probed.then(|| WatchedServer {

@@ -133,15 +133,15 @@ fn changed(UserChanged { before, after, .. }: &UserChanged) -> String {
     format!("The user {} was {what}.", named(&after.email))
 }
 
-fn signed_in(signed: &UserSignedIn) -> String {
-    let with = match signed.factor {
+fn signed_in(event: &UserSignedIn) -> String {
+    let factor_phrase = match event.factor {
         Factor::None => "",
         Factor::Step(_) => " with a second factor",
         Factor::RecoveryCode(_) => " with a recovery code",
     };
     user(
-        &signed.user,
-        &format!("signed in from {}{with}", signed.began.address),
+        &event.user,
+        &format!("signed in from {}{factor_phrase}", event.began.address),
     )
 }
 
@@ -153,7 +153,7 @@ fn request(caller: &CallerIdentified) -> String {
     let line = caller
         .request
         .as_ref()
-        .map(|asked| [asked.method.as_bytes(), asked.path.as_bytes()].join(&b' '));
+        .map(|request| [request.method.as_bytes(), request.path.as_bytes()].join(&b' '));
     line.map_or("The request".to_owned(), |line| {
         format!("The request {}", quoted(&Text::new(&line)))
     })

@@ -61,11 +61,12 @@ impl Causes {
         }
         self.sources
             .extend(events().flat_map(sources_in).map(|source| (source, index)));
+        // Forgets the older half of the sources, but never a host's fault or drain.
         if self.sources.len() > MAX_SOURCES {
             let mut entries = Vec::from_iter(self.sources.values().copied());
             let (_, middle, _) = entries.select_nth_unstable(MAX_SOURCES / 2);
-            self.sources.retain(|source, at| {
-                *middle < *at || matches!(source, Source::Fault(_) | Source::Drain(_))
+            self.sources.retain(|source, last_entry| {
+                *middle < *last_entry || matches!(source, Source::Fault(_) | Source::Drain(_))
             });
         }
     }

@@ -41,29 +41,29 @@ fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
 }
 
 /// Describes the event in one sentence. `host` returns the display name of a host.
-pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) -> String {
+pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> String) -> String {
     match event {
         ComputeEvent::HostCapabilitiesReported(reported) => match &reported.capabilities {
             Some(capabilities) => {
                 let pools = counted(capabilities.pools.len() as u64, "pool");
                 format!(
                     "The engine service of {} answers, with {pools}.",
-                    host(reported.host)
+                    host_name(reported.host)
                 )
             }
             None => format!(
                 "The engine service of {} does not answer.",
-                host(reported.host)
+                host_name(reported.host)
             ),
         },
         ComputeEvent::NetworkDefined(defined) => {
-            let with = if defined.network.has_decoys {
+            let with_or_without = if defined.network.has_decoys {
                 "with"
             } else {
                 "without"
             };
             format!(
-                "The network {} is {}, {with} decoys.",
+                "The network {} is {}, {with_or_without} decoys.",
                 named(&defined.network.name),
                 defined.network.range
             )
@@ -90,12 +90,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 .vlan
                 .map(|vlan| format!(" in VLAN {vlan}"))
                 .unwrap_or_default();
-            let gives = set
+            let assignable = set
                 .policy
                 .give
                 .map_or("any address".to_owned(), |give| give.to_string());
             format!(
-                "The network {}{vlan} gives {gives}, and is open to {others}.",
+                "The network {}{vlan} gives {assignable}, and is open to {others}.",
                 named(&set.name)
             )
         }
@@ -163,14 +163,14 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The network {} reaches {reaches}.", named(&set.name))
         }
         ComputeEvent::PublicAddressesFound(found) => {
-            let closed = if found.is_guarded {
+            let closed_note = if found.is_guarded {
                 ", and is closed to guests"
             } else {
                 ""
             };
             format!(
-                "The host {} has listed its public addresses{closed}.",
-                host(found.host)
+                "The host {} has listed its public addresses{closed_note}.",
+                host_name(found.host)
             )
         }
         ComputeEvent::NetworkFenceSet(set) => {
@@ -189,7 +189,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             };
             format!(
                 "The {} {found} of the network {}.",
-                host(probed.host),
+                host_name(probed.host),
                 named(&probed.network)
             )
         }
@@ -201,21 +201,21 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::ServersAsked(asked) => {
-            let does = match asked.answer {
+            let verb = match asked.answer {
                 Some(true) => "gets an answer from",
                 Some(false) => "gets no answer from",
                 None => "no longer asks for",
             };
             format!(
-                "The {} {does} {}.",
-                host(asked.host),
+                "The {} {verb} {}.",
+                host_name(asked.host),
                 counted(asked.servers.len() as u64, "server")
             )
         }
         ComputeEvent::ServerRanAlone(ran) => {
             format!(
                 "The {} has run {} alone, from a recovery point.",
-                host(ran.host),
+                host_name(ran.host),
                 named(&ran.subject.name)
             )
         }
@@ -226,10 +226,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 moment(kept.until)
             )
         }
-        ComputeEvent::ServerUndeleted(back) => {
+        ComputeEvent::ServerUndeleted(undeleted) => {
             format!(
                 "The deleted server {} comes back.",
-                named(&back.subject.name)
+                named(&undeleted.subject.name)
             )
         }
         ComputeEvent::ServerPurged(purged) => {
@@ -246,13 +246,16 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 moment(kept.until)
             )
         }
-        ComputeEvent::CustomerUndeleted(back) => {
-            let does = if back.is_complete {
+        ComputeEvent::CustomerUndeleted(undeleted) => {
+            let verb = if undeleted.is_complete {
                 "is back"
             } else {
                 "comes back"
             };
-            format!("The removed customer {} {does}.", named(&back.customer))
+            format!(
+                "The removed customer {} {verb}.",
+                named(&undeleted.customer)
+            )
         }
         ComputeEvent::CustomerPurged(purged) => {
             format!(
@@ -264,7 +267,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::HostReplaced(replaced) => {
             format!(
                 "The reinstalled host {} has taken the place of number {}.",
-                host(replaced.host),
+                host_name(replaced.host),
                 replaced.former
             )
         }
@@ -378,13 +381,13 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             set.always_call.0.len()
         ),
         ComputeEvent::EncryptionSet(set) => {
-            let which = match set.encrypt {
+            let subject_phrase = match set.encrypt {
                 Encrypt::Public => "Tunnels over public addresses are",
                 Encrypt::Always => "All tunnels are",
                 Encrypt::Never => "No tunnel is",
             };
             format!(
-                "{which} to be encrypted, with keys from generation {} on.",
+                "{subject_phrase} to be encrypted, with keys from generation {} on.",
                 set.generation
             )
         }
@@ -396,10 +399,14 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 .filter(|end| end.key_slot.is_some())
                 .count();
             match observed.seen.obstacle {
-                Some(obstacle) => format!("{} {}.", host(observed.host), obstacle_text(obstacle).0),
+                Some(obstacle) => format!(
+                    "{} {}.",
+                    host_name(observed.host),
+                    obstacle_text(obstacle).0
+                ),
                 None => format!(
                     "{} encrypts {}.",
-                    host(observed.host),
+                    host_name(observed.host),
                     counted(encrypted as u64, "tunnel")
                 ),
             }
@@ -407,25 +414,25 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::HookLimitFound(found) => {
             let limit = found
                 .requests_an_hour
-                .map_or("no limit".to_owned(), |most| {
-                    format!("{most} requests an hour")
+                .map_or("no limit".to_owned(), |max_requests| {
+                    format!("{max_requests} requests an hour")
                 });
             format!(
                 "At {}, the hook {} names {limit}.",
-                host(found.host),
+                host_name(found.host),
                 named(&found.hook)
             )
         }
         ComputeEvent::AddressRouted(routed) => {
-            let did = if routed.problem.is_some() {
+            let verb = if routed.problem.is_some() {
                 "could not bring"
             } else {
                 "has brought"
             };
             format!(
-                "The hook {did} {} to {}.",
+                "The hook {verb} {} to {}.",
                 routed.address,
-                host(routed.host)
+                host_name(routed.host)
             )
         }
         ComputeEvent::NetworkOffered(offered) => {
@@ -433,13 +440,13 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 .customer
                 .as_deref()
                 .map_or("all customers".to_owned(), named);
-            let is = if offered.is_offered {
+            let verb = if offered.is_offered {
                 "is"
             } else {
                 "is no longer"
             };
             format!(
-                "The network {} {is} offered to {customer}.",
+                "The network {} {verb} offered to {customer}.",
                 named(&offered.name)
             )
         }
@@ -448,17 +455,17 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let day = crate::decide::Day(recorded.day);
             format!(
                 "The usage of {servers} of {} on {day} was recorded.",
-                host(recorded.host)
+                host_name(recorded.host)
             )
         }
         ComputeEvent::LimitsImposed(imposed) => {
-            let which = if imposed.server.is_some() {
+            let subject_phrase = if imposed.server.is_some() {
                 "a server"
             } else {
                 "all servers"
             };
             format!(
-                "The provider set limits for {which} of {}.",
+                "The provider set limits for {subject_phrase} of {}.",
                 named(&imposed.customer)
             )
         }
@@ -480,7 +487,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::OutageEnded(ended) => outage(ended),
         ComputeEvent::RepositoryLocated(found) => format!(
             "At {}, the folder of the repository {} is on {}.",
-            host(found.host),
+            host_name(found.host),
             named(&found.dataset),
             if found.is_remote {
                 "another machine"
@@ -587,7 +594,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The {what} of {} were read.", named(&read.system))
         }
         ComputeEvent::DefaultsSet(set) => {
-            let every = set.defaults.copy_every();
+            let interval = set.defaults.copy_every();
             let failover = set.defaults.failover.name();
             let backups = set
                 .defaults
@@ -595,7 +602,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 .dataset()
                 .map_or("off".to_owned(), |name| named(name));
             format!(
-                "The defaults are: replication {every}, failover {failover}, backups {backups}, restore \
+                "The defaults are: replication {interval}, failover {failover}, backups {backups}, restore \
                  tests {}.",
                 set.defaults.restore_test_every()
             )
@@ -636,7 +643,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::SpentPointsRemoved(points_removed) => {
             format!(
                 "{} removed {}.",
-                host(points_removed.host),
+                host_name(points_removed.host),
                 counted(points_removed.servers.len() as u64, "old snapshot")
             )
         }
@@ -647,13 +654,13 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::QuotasSet(set) => {
-            let words = |(resource, amount): &(Resource, Option<u64>)| {
+            let describe_quota = |(resource, amount): &(Resource, Option<u64>)| {
                 let amount = amount.map_or("the default".to_owned(), |amount| {
                     amount_text(*resource, amount)
                 });
                 format!("{} {amount}", resource.name())
             };
-            let quotas = Vec::from_iter(set.quotas.iter().map(words)).join(", ");
+            let quotas = Vec::from_iter(set.quotas.iter().map(describe_quota)).join(", ");
             format!(
                 "The customer {} has new quotas: {quotas}.",
                 named(&set.customer)
@@ -664,12 +671,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 .capacity
                 .pools
                 .iter()
-                .map(|room| room.free_bytes)
+                .map(|pool| pool.free_bytes)
                 .fold(0, u64::saturating_add);
             let [memory, free] = [measured.capacity.memory_bytes, free].map(format_bytes);
             format!(
                 "{} has {memory} of memory, and {free} free in its pools.",
-                host(measured.host)
+                host_name(measured.host)
             )
         }
         ComputeEvent::PoolJudged(judged) => {
@@ -680,8 +687,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             };
             let [free, total] = [judged.free_bytes, judged.total_bytes].map(format_bytes);
             let pool = named(&judged.place.pool);
-            let host = host(judged.place.host);
-            format!("The pool {pool} of {host} {state}: {free} of {total} are free.")
+            let host_name = host_name(judged.place.host);
+            format!("The pool {pool} of {host_name} {state}: {free} of {total} are free.")
         }
         ComputeEvent::SnapshotRemoved(removed) => {
             format!(
@@ -705,16 +712,16 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::LeasePolicySet(set) => match set.policy.absence {
-            None => format!("{} renews its leases.", host(set.host)),
+            None => format!("{} renews its leases.", host_name(set.host)),
             Some(LeaseAbsence::Stopped(seconds)) => {
                 format!(
                     "Palisade stops on {}, whose servers may run on for {seconds} s.",
-                    host(set.host)
+                    host_name(set.host)
                 )
             }
             Some(LeaseAbsence::ShutDown) => format!(
                 "{} has stopped its servers, and shuts down.",
-                host(set.host)
+                host_name(set.host)
             ),
         },
         ComputeEvent::LeasesWaived(waived) => {
@@ -734,9 +741,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::DrainSet(set) if set.is_draining => {
-            format!("{} is emptied, and takes no new servers.", host(set.host))
+            format!(
+                "{} is emptied, and takes no new servers.",
+                host_name(set.host)
+            )
         }
-        ComputeEvent::DrainSet(set) => format!("{} gets its servers back.", host(set.host)),
+        ComputeEvent::DrainSet(set) => format!("{} gets its servers back.", host_name(set.host)),
         ComputeEvent::RepositoryDefined(defined) => {
             format!(
                 "The backups of the dataset {} are in {}.",
@@ -810,7 +820,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "{} sends a recovery point to {}.",
                 named(&expected.site),
-                host(expected.place.host)
+                host_name(expected.place.host)
             )
         }
         ComputeEvent::SitePointReceived(received) => {
@@ -888,7 +898,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "An image is unpacked in the pool {} of {}.",
                 named(&unpacked.place.pool),
-                host(unpacked.place.host)
+                host_name(unpacked.place.host)
             )
         }
         ComputeEvent::ImageRemoved(removed) => {
@@ -901,17 +911,19 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::ServerEntered(entered) => describe_access(entered),
-        ComputeEvent::FaultObserved(observed) => describe_fault(&host(observed.host), observed),
+        ComputeEvent::FaultObserved(observed) => {
+            describe_fault(&host_name(observed.host), observed)
+        }
         ComputeEvent::BridgeObserved(observed) => {
-            let has = match observed.state {
+            let verb = match observed.state {
                 BridgeState::Own | BridgeState::Other => "has the bridge",
                 BridgeState::Missing => "has no bridge",
                 BridgeState::RangeReached => "has no bridge, but a route, for the range",
                 BridgeState::NotABridge => "has another interface in place of the bridge",
             };
             format!(
-                "{} {has} of the network {}.",
-                host(observed.host),
+                "{} {verb} of the network {}.",
+                host_name(observed.host),
                 named(&observed.network)
             )
         }
@@ -926,7 +938,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "The virtual server {} was added on {}.",
                 named(&added.profile.name),
-                host(added.place.host)
+                host_name(added.place.host)
             )
         }
         ComputeEvent::ServerChanged(changed) => describe_change(changed),
@@ -948,7 +960,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::ServerMoved(moved) => {
-            let held = moved.mac_held_by.as_ref().map(|holder| {
+            let mac_note = moved.mac_held_by.as_ref().map(|holder| {
                 format!(
                     ", with a new MAC address: {} has the old one",
                     named(holder)
@@ -957,14 +969,14 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "{} lives on {}{}.",
                 server_phrase(&moved.subject),
-                host(moved.to.host),
-                held.unwrap_or_default()
+                host_name(moved.to.host),
+                mac_note.unwrap_or_default()
             )
         }
         ComputeEvent::ServerRemoved(removed) => {
             format!("{} is gone.", server_phrase(&removed.subject))
         }
-        ComputeEvent::TaskStarted(started) => describe_task_start(started, host),
+        ComputeEvent::TaskStarted(started) => describe_task_start(started, host_name),
         ComputeEvent::TaskPlanned(planned) => match &planned.cause {
             Some(cause) => format!(
                 "{} turns back: {}.",
@@ -998,7 +1010,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "{} goes on at {}.",
                 task_phrase(handed.task),
-                host(handed.to.host)
+                host_name(handed.to.host)
             )
         }
         ComputeEvent::TaskEnded(TaskEnded { task, ending, .. }) => match ending {
@@ -1024,7 +1036,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::LeftoverRemoved(removed) => {
             format!(
                 "Data that no server needs any more was removed from {}.",
-                host(removed.leftover.place.host)
+                host_name(removed.leftover.place.host)
             )
         }
         ComputeEvent::RecoveryPointKept(kept) => {
@@ -1032,7 +1044,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let purpose = purpose_text(&kept.point.purpose);
             format!(
                 "A snapshot of {name} is kept on {} as {purpose}.",
-                host(kept.point.place.host)
+                host_name(kept.point.place.host)
             )
         }
         ComputeEvent::RecoveryPointLost(lost) => {
@@ -1040,7 +1052,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let purpose = purpose_text(&lost.purpose);
             format!(
                 "A snapshot of {name} that was kept as {purpose} is gone from {}.",
-                host(lost.place.host)
+                host_name(lost.place.host)
             )
         }
         ComputeEvent::RecoveryPointMeasured(measured) => {
@@ -1065,7 +1077,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "The dataset {} is on {}.",
                 named(&defined.dataset.name),
-                host(defined.dataset.place.host)
+                host_name(defined.dataset.place.host)
             )
         }
         ComputeEvent::DatasetRemoved(removed) => {
@@ -1130,7 +1142,7 @@ fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> Strin
         .nics
         .iter()
         .zip(&before.nics)
-        .find(|(now, then)| now.mac != then.mac);
+        .find(|(new_nic, old_nic)| new_nic.mac != old_nic.mac);
     let what = match (new, old, mac) {
         _ if after.name != before.name => format!("is now called {}", named(&after.name)),
         (Some(new), Some(old), _) => format!("gets the address {new} in place of {old}"),
@@ -1211,29 +1223,29 @@ fn describe_task_start(
         work,
         by,
     }: &TaskStarted,
-    host: impl Fn(HostId) -> String,
+    host_name: impl Fn(HostId) -> String,
 ) -> String {
     let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
     let what = match work {
-        TaskKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
+        TaskKind::MakePool { .. } => format!("make the pool {name} on {}", host_name(at.host)),
         TaskKind::ChangePool(PoolChange::Grow(bytes)) => {
             format!(
                 "grow the pool {name} on {} to {}",
-                host(at.host),
+                host_name(at.host),
                 format_bytes(*bytes)
             )
         }
         TaskKind::ChangePool(PoolChange::Remove) => {
-            format!("remove the pool {name} on {}", host(at.host))
+            format!("remove the pool {name} on {}", host_name(at.host))
         }
         TaskKind::ChangePool(PoolChange::Scrub) => {
-            format!("scrub the pool {name} on {}", host(at.host))
+            format!("scrub the pool {name} on {}", host_name(at.host))
         }
         TaskKind::ChangePool(PoolChange::Replace { old, new }) => {
             format!(
                 "replace the disk {} of the pool {name} on {} with {}",
                 named(old),
-                host(at.host),
+                host_name(at.host),
                 named(new)
             )
         }
@@ -1251,17 +1263,19 @@ fn describe_task_start(
         TaskKind::AdoptPool(path) => format!(
             "adopt {} as the pool {name} on {}",
             named(path),
-            host(at.host)
+            host_name(at.host)
         ),
         TaskKind::Tidy(dataset) => format!("tidy the repository of {}", named(dataset)),
-        TaskKind::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
-        TaskKind::Move { to } => format!("move {name} to {}", host(to.host)),
+        TaskKind::Copy { to, .. } => format!("copy {name} to {}", host_name(to.host)),
+        TaskKind::Move { to } => format!("move {name} to {}", host_name(to.host)),
         TaskKind::Takeover {
             to,
             is_forced: false,
             ..
-        } => format!("take {name} over at {}", host(to.host)),
-        TaskKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
+        } => format!("take {name} over at {}", host_name(to.host)),
+        TaskKind::Takeover { to, .. } => {
+            format!("take {name} over at {} by force", host_name(to.host))
+        }
         TaskKind::RestoreTest { .. } => format!("run a restore test of {name}"),
         TaskKind::AddImage { name, .. } => format!("add the image {}", named(name)),
         TaskKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),

@@ -80,14 +80,15 @@ impl EntryFilter {
             of,
             is_without_routine,
         } = self;
-        let is_free = kinds.is_empty() && source.is_none() && of.is_none() && !is_without_routine;
+        let has_no_event_condition =
+            kinds.is_empty() && source.is_none() && of.is_none() && !is_without_routine;
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         command.is_none_or(|command| command == envelope.command)
             && host.is_none_or(|host| {
                 host == envelope.origin.host
                     || events().any(|event| WantedSubject::Host(host).is_in(event))
             })
-            && (is_free || events().any(|event| self.fits_event(event)))
+            && (has_no_event_condition || events().any(|event| self.fits_event(event)))
     }
 
     /// Whether an event matches kind, source and subject.

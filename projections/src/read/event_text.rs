@@ -394,9 +394,9 @@ fn attack(event: &AttackEvent) -> String {
             let auth_failures =
                 sum(|delta| delta.proven).saturating_add(sum(|delta| delta.unproven));
             match deltas.as_slice() {
-                [one] => format!(
+                [only] => format!(
                     "{} had {}.",
-                    one.source,
+                    only.source,
                     counted(auth_failures, "rejected password")
                 ),
                 many => format!(
@@ -417,9 +417,9 @@ fn attack(event: &AttackEvent) -> String {
             counted(spared.phones.len() as u64, "working phone")
         ),
         AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs }) => match pairs.as_slice() {
-            [one] => format!(
+            [only] => format!(
                 "A sensor reported {} as a known source at {}.",
-                one.source, one.system
+                only.source, only.system
             ),
             many => format!("A sensor reported {} known sources.", many.len()),
         },
@@ -450,12 +450,12 @@ fn note(
             format!("Packets to {victim} seem to be forged with the address {source}.")
         }
         NoteKind::RuleObserved => {
-            let did = rule.map_or_else(
+            let action = rule.map_or_else(
                 || "triggered a rule".to_owned(),
                 |rule| describe_attack(rule, *count),
             );
             format!(
-                "{source} {did} on {victim}. It is not blocked: the rule only observes, or the source is a \
+                "{source} {action} on {victim}. It is not blocked: the rule only observes, or the source is a \
                  protected system or a business partner."
             )
         }
@@ -611,13 +611,13 @@ fn because(reason: &BlockReason, verb: &str) -> String {
             victim,
             known_user_agent: _,
         } => {
-            let at = if victim.is_unspecified() {
+            let victim_phrase = if victim.is_unspecified() {
                 String::new()
             } else {
                 format!(" on {victim}")
             };
             format!(
-                "it {}{at} ({}, {})",
+                "it {}{victim_phrase} ({}, {})",
                 describe_attack(*rule, *count),
                 rule.name(),
                 evidence.name()
@@ -654,7 +654,7 @@ fn settings(event: &SettingsEvent) -> String {
             customer,
             by,
         }) => {
-            let of = if customer.is_empty() {
+            let customer_phrase = if customer.is_empty() {
                 String::new()
             } else {
                 format!(" of {}", quoted(customer))
@@ -662,7 +662,7 @@ fn settings(event: &SettingsEvent) -> String {
             did(
                 by,
                 &format!(
-                    "named the telephone system {} {}{of}",
+                    "named the telephone system {} {}{customer_phrase}",
                     shown(network),
                     quoted(name)
                 ),
@@ -892,14 +892,14 @@ mod tests {
             expires: Timestamp::from_seconds(1_767_322_800),
             by: Actor::System,
         };
-        let told = HostsView::default()
+        let description = HostsView::default()
             .describe(&Event::Membership(MembershipEvent::JoinTokenIssued(issued)));
         assert!(
-            told.starts_with(
+            description.starts_with(
                 "The cluster itself issued join token 01010101010101010101010101010101,"
             ),
-            "{told}"
+            "{description}"
         );
-        assert!(!told.contains("abab"), "{told}");
+        assert!(!description.contains("abab"), "{description}");
     }
 }

@@ -141,8 +141,9 @@ impl TextFilter {
 /// many bytes at once.
 #[inline]
 pub(super) fn is_printable(text: &[u8]) -> bool {
-    text.iter()
-        .fold(true, |is_so, byte| is_so & matches!(byte, 0x20..=0x7e))
+    text.iter().fold(true, |all_printable, byte| {
+        all_printable & matches!(byte, 0x20..=0x7e)
+    })
 }
 
 impl Dotted {
@@ -153,10 +154,10 @@ impl Dotted {
             return None;
         }
         let last = parts.len() - 1;
-        let numbers = parts.iter().enumerate().map(|(place, part)| {
+        let numbers = parts.iter().enumerate().map(|(index, part)| {
             std::array::from_fn(|number| {
                 let number = number.to_string();
-                match (place == 0, place == last) {
+                match (index == 0, index == last) {
                     (true, true) => number.contains(part),
                     (true, false) => number.ends_with(part),
                     (false, true) => number.starts_with(part),
@@ -209,16 +210,16 @@ mod tests {
     #[test]
     fn text_is_found_in_any_case_and_as_it_is_shown() {
         let agent = Text::new("Friendly-Scanner \u{202e}x".as_bytes());
-        for (typed, expected) in [
+        for (search_text, expected) in [
             ("SCANNER", true),
             (" friendly ", true),
             ("\\u202e", true),
             ("sipsak", false),
         ] {
             assert_eq!(
-                TextFilter::new(typed).unwrap().matches_text(&agent),
+                TextFilter::new(search_text).unwrap().matches_text(&agent),
                 expected,
-                "{typed}"
+                "{search_text}"
             );
         }
         assert_eq!(TextFilter::new("  "), None);
@@ -231,7 +232,7 @@ mod tests {
 
     #[test]
     fn addresses_are_found_by_part_spelling_and_network() {
-        for (typed, address, expected) in [
+        for (search_text, address, expected) in [
             ("192.0.2", "192.0.2.9", true),
             ("0.2.9", "192.0.2.9", true),
             ("2.0.2.", "192.0.2.9", true),
@@ -248,11 +249,11 @@ mod tests {
             ("::ffff:192.0.2.9", "192.0.2.9", true),
             ("sipsak", "192.0.2.9", false),
         ] {
-            let filter = TextFilter::new(typed).unwrap();
+            let filter = TextFilter::new(search_text).unwrap();
             assert_eq!(
                 filter.matches_address(address.parse().unwrap()),
                 expected,
-                "{typed} {address}"
+                "{search_text} {address}"
             );
         }
         let network = "10.0.0.0/8".parse().unwrap();

@@ -74,8 +74,8 @@ impl<'a> Hosting<'a> {
     }
 
     /// Whether a recovery point is older than `goal`, or of an unknown age.
-    pub fn is_late(self, point: &event::RecoveryPoint, goal: Duration) -> bool {
-        goal < self.now.since(point.taken_at) || self.is_in_the_future(point)
+    pub fn is_late(self, point: &event::RecoveryPoint, max_age: Duration) -> bool {
+        max_age < self.now.since(point.taken_at) || self.is_in_the_future(point)
     }
 
     /// The newest recovery point of each server of a source cluster.
@@ -98,10 +98,11 @@ impl<'a> Hosting<'a> {
             .compute
             .plans_of(server)
             .filter(|plan| !plan.is_replication() && self.compute.copies(plan, server));
-        let goal = plans.map(|plan| plan.goal(server, self.now)).min();
+        let max_age = plans.map(|plan| plan.goal(server, self.now)).min();
         let newest = self.backups(server).next_back();
-        goal.zip(newest)
-            .is_some_and(|(goal, point)| goal < self.now.since(point.taken_at))
+        max_age
+            .zip(newest)
+            .is_some_and(|(max_age, point)| max_age < self.now.since(point.taken_at))
     }
 
     /// Whether a server's newest recovery point in the cluster is older than its jobs allow.
@@ -116,19 +117,19 @@ impl<'a> Hosting<'a> {
         };
         let replica = self.compute.replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
-        let sent =
+        let points_at_sites =
             plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
         let newest = if is_only_at_sites {
-            sent.max_by_key(|point| point.taken_at)
+            points_at_sites.max_by_key(|point| point.taken_at)
         } else {
             replica
         };
-        let goal = plans(is_only_at_sites)
+        let max_age = plans(is_only_at_sites)
             .map(|plan| plan.goal(server, self.now))
             .min();
         newest
-            .zip(goal)
-            .is_some_and(|(point, goal)| self.is_late(point, goal))
+            .zip(max_age)
+            .is_some_and(|(point, max_age)| self.is_late(point, max_age))
     }
 }
 

@@ -7,7 +7,7 @@ use super::protection::sentence::quoted;
 use crate::moment::moment;
 
 pub(super) fn describe(event: &LicenseEvent) -> String {
-    let shown = |text: &str| quoted(&Text::new(text.as_bytes()));
+    let quote = |text: &str| quoted(&Text::new(text.as_bytes()));
     match event {
         LicenseEvent::Applied(LicenseApplied {
             terms,
@@ -15,8 +15,8 @@ pub(super) fn describe(event: &LicenseEvent) -> String {
             forced,
             by,
         }) => {
-            let key = shown(&terms.key);
-            let customer = shown(&terms.customer);
+            let key = quote(&terms.key);
+            let customer = quote(&terms.customer);
             let hosts = counted(terms.host_limit.into(), "host");
             let end = moment(terms.expires_at);
             let forced = if *forced {
@@ -30,7 +30,7 @@ pub(super) fn describe(event: &LicenseEvent) -> String {
             )
         }
         LicenseEvent::Removed(LicenseRemoved { key, by }) => {
-            did(by, &format!("removed licence {}", shown(key)))
+            did(by, &format!("removed licence {}", quote(key)))
         }
     }
 }

@@ -7,7 +7,7 @@ use super::event_text::counted;
 use super::protection::sentence::quoted;
 
 /// Describes the event in one sentence. `host` returns the name of the host that made an attempt.
-pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> String {
+pub(super) fn describe(event: &MailEvent, host_name: impl Fn(Attempt) -> String) -> String {
     match event {
         MailEvent::ServerSet(set) => match &set.after {
             Some(server) => format!(
@@ -50,14 +50,14 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
             format!(
                 "Message {} is being sent by {}.",
                 claimed.attempt.message,
-                host(claimed.attempt)
+                host_name(claimed.attempt)
             )
         }
         MailEvent::Sent(sent) => {
             format!(
                 "Message {} was sent by {}.",
                 sent.attempt.message,
-                host(sent.attempt)
+                host_name(sent.attempt)
             )
         }
         MailEvent::Failed(failed) => {

@@ -314,10 +314,11 @@ impl ReadModels {
     /// [`Model::held`](crate::decide::Model::held) of the same log.
     pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
-        let never = special(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
-        match never {
+        let never_blocked =
+            special(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
+        match never_blocked {
             Some(_) => AddressRules {
-                never,
+                never: never_blocked,
                 ..AddressRules::default()
             },
             None => AddressRules {

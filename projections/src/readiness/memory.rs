@@ -25,24 +25,24 @@ pub type MemoryInUse = BTreeMap<HostId, HostMemory>;
 
 /// The servers that would start on a host whose memory has run out, in the order of the failover.
 /// Servers and hosts without measurements are not judged.
-pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<ServerId> {
-    let Some(source) = memory.get(&death.host) else {
+pub(super) fn short_of_memory(forecast: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<ServerId> {
+    let Some(source) = memory.get(&forecast.host) else {
         return Vec::new();
     };
-    let uses = BTreeMap::from_iter(source.servers.iter().copied());
-    let mut arrived = BTreeMap::<HostId, u64>::new();
+    let bytes_by_server = BTreeMap::from_iter(source.servers.iter().copied());
+    let mut arrived_bytes = BTreeMap::<HostId, u64>::new();
     let mut short = Vec::new();
-    for (server, outcome) in &death.outcomes {
-        let Survival::FailsOver(at) = outcome else {
+    for (server, outcome) in &forecast.outcomes {
+        let Survival::FailsOver(recovery) = outcome else {
             continue;
         };
-        let Some(target) = memory.get(&at.host) else {
+        let Some(target) = memory.get(&recovery.host) else {
             continue;
         };
-        let Some(bytes) = uses.get(&server.id) else {
+        let Some(bytes) = bytes_by_server.get(&server.id) else {
             continue;
         };
-        let sum = arrived.entry(at.host).or_default();
+        let sum = arrived_bytes.entry(recovery.host).or_default();
         *sum = sum.saturating_add(*bytes);
         // Caches can be dropped, and only the host's `used_bytes` leaves them out.
         let needed = source.used_bytes.min(*sum);

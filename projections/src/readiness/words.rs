@@ -61,8 +61,8 @@ impl GapKind {
 
 impl Gap<'_> {
     /// What is wrong, with the cause that a host has found.
-    pub fn reason(&self, shown: Hosting<'_>) -> String {
-        let compute = shown.compute;
+    pub fn reason(&self, hosting: Hosting<'_>) -> String {
+        let compute = hosting.compute;
         let reason = self.kind.reason();
         if self.kind != GapKind::StandbyUnreached {
             return reason.to_owned();
@@ -76,7 +76,7 @@ impl Gap<'_> {
             .map(|(host, network)| {
                 format!(
                     "; at {}, {}",
-                    shown.host_name(host),
+                    hosting.host_name(host),
                     compute.uplink_advice(host, network)
                 )
             });
@@ -92,16 +92,18 @@ impl Gap<'_> {
             "NAME"
         };
         let defaults = compute.defaults().cloned().unwrap_or_default();
-        let all = |is_so: &dyn Fn(&Server) -> bool| self.servers.iter().all(|server| is_so(server));
-        let outside = compute
+        let all_servers = |predicate: &dyn Fn(&Server) -> bool| {
+            self.servers.iter().all(|server| predicate(server))
+        };
+        let outside_repository = compute
             .repositories()
             .find(|(_, state)| {
-                state.is_open && all(&|server| state.is_outside_of(server.place.host))
+                state.is_open && all_servers(&|server| state.is_outside_of(server.place.host))
             })
             .map(|(name, _)| name);
         let any_dataset =
-            outside.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
-        let paused = |is_backup: bool| {
+            outside_repository.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
+        let paused_job = |is_backup: bool| {
             let mut plans = compute.plans().filter(|plan| {
                 !plan.schedule.is_enabled
                     && if is_backup {
@@ -116,11 +118,11 @@ impl Gap<'_> {
         };
         let line = match self.kind {
             GapKind::NotReplicated | GapKind::NoReplica | GapKind::OldReplica
-                if let Some(schedule) = paused(false) =>
+                if let Some(schedule) = paused_job(false) =>
             {
                 format!("replication resume {schedule}")
             }
-            GapKind::NotBackedUp if let Some(schedule) = paused(true) => {
+            GapKind::NotBackedUp if let Some(schedule) = paused_job(true) => {
                 format!("backup job resume {schedule}")
             }
             GapKind::NoRoom if compute.balance().is_empty() => "cluster token add".to_owned(),
@@ -130,7 +132,7 @@ impl Gap<'_> {
             GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token add".to_owned(),
             GapKind::NotReplicated
                 if defaults.copy_minutes.is_none()
-                    && all(&|server| {
+                    && all_servers(&|server| {
                         server.profile.copy_every() == ReplicationInterval::Default
                     }) =>
             {
@@ -141,7 +143,7 @@ impl Gap<'_> {
             GapKind::NoMajority => "cluster status".to_owned(),
             GapKind::Manual
                 if defaults.failover != FailoverMode::Automatic
-                    && all(&|server| server.profile.failover() == OwnFailover::Default) =>
+                    && all_servers(&|server| server.profile.failover() == OwnFailover::Default) =>
             {
                 "readiness defaults --failover automatic".to_owned()
             }
@@ -159,7 +161,7 @@ impl Gap<'_> {
             GapKind::Held => format!("tasks --servers {name}"),
             GapKind::NotBackedUp => self.back_up_in(name, any_dataset),
             GapKind::NoFreshBackup => format!("server backup {name}"),
-            GapKind::BackupInside => self.back_up_in(name, outside),
+            GapKind::BackupInside => self.back_up_in(name, outside_repository),
             GapKind::NotRestoreTested => "readiness defaults --prove-every 30d".to_owned(),
             GapKind::RestoreTestLate | GapKind::RestoreTestFailed => {
                 self.restore_test_command(compute, name)
@@ -235,10 +237,10 @@ impl Gap<'_> {
     }
 
     fn back_up_in(&self, name: &str, dataset: Option<&String>) -> String {
-        let follows = |server: &&Server| *server.profile.backup() == BackupTarget::Default;
+        let follows_defaults = |server: &&Server| *server.profile.backup() == BackupTarget::Default;
         match dataset {
             None => "backup dataset add NAME --restic LOCATION".to_owned(),
-            Some(dataset) if self.servers.iter().all(follows) => {
+            Some(dataset) if self.servers.iter().all(follows_defaults) => {
                 format!("readiness defaults --backup {dataset}")
             }
             Some(dataset) => format!("server set {name} --backup {dataset}"),

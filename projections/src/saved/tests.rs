@@ -41,8 +41,8 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
             fs::write(golden(FORM, ending), frame).unwrap();
         }
     }
-    let known = fs::read_to_string(golden(FORM, "txt")).unwrap_or_default();
-    let lacking = |one: &str, other: &str| {
+    let golden_text = fs::read_to_string(golden(FORM, "txt")).unwrap_or_default();
+    let lines_only_in = |one: &str, other: &str| {
         Vec::from_iter(
             one.lines()
                 .filter(|line| other.lines().all(|other| other != *line))
@@ -50,10 +50,10 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
         )
     };
     assert!(
-        text == known,
+        text == golden_text,
         "the form of saved states has changed: see docs/internals/states.md\nnew: {:#?}\ngone: {:#?}",
-        lacking(&text, &known),
-        lacking(&known, &text),
+        lines_only_in(&text, &golden_text),
+        lines_only_in(&golden_text, &text),
     );
     for form in 1..=FORM {
         let opened =

@@ -271,7 +271,7 @@ fn counted<K: Ord>(rows: &[&AttackRow], key: impl Fn(&AttackRow) -> K) -> Vec<(K
 }
 
 fn sources(rows: &[&AttackRow]) -> Vec<SourceRow> {
-    let of = |source: IpAddr, attacks: usize| {
+    let source_row = |source: IpAddr, attacks: usize| {
         let rows: Vec<_> = rows.iter().filter(|row| row.source == source).collect();
         let first = rows[0].at;
         let last = rows[rows.len() - 1];
@@ -287,7 +287,7 @@ fn sources(rows: &[&AttackRow]) -> Vec<SourceRow> {
     };
     counted(rows, |row| row.source)
         .into_iter()
-        .map(|(source, attacks)| of(source, attacks))
+        .map(|(source, attacks)| source_row(source, attacks))
         .collect()
 }
 
@@ -314,40 +314,41 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
             "all rows, {order:?}"
         );
     }
-    let by = |dimension| log.count_by(filter, dimension, usize::MAX);
+    let count_by = |dimension| log.count_by(filter, dimension, usize::MAX);
     let shared = |counts: Vec<(Shared, usize)>| counts;
     assert_eq!(
-        by(Dimension::Country),
+        count_by(Dimension::Country),
         shared(counted(expected, |row| Shared::Country(row.country)))
     );
     assert_eq!(
-        by(Dimension::Endpoint),
+        count_by(Dimension::Endpoint),
         shared(counted(expected, |row| Shared::Endpoint(row.victim)))
     );
     assert_eq!(
-        by(Dimension::Kind),
+        count_by(Dimension::Kind),
         shared(counted(expected, |row| Shared::Kind(row.attack)))
     );
     assert_eq!(
-        by(Dimension::Host),
+        count_by(Dimension::Host),
         shared(counted(expected, |row| Shared::Host(row.host)))
     );
     assert_eq!(
-        by(Dimension::Rule),
+        count_by(Dimension::Rule),
         shared(counted(expected, |row| Shared::Rule(row.rule)))
     );
     assert_eq!(
-        by(Dimension::UserAgent),
+        count_by(Dimension::UserAgent),
         shared(counted(expected, |row| Shared::UserAgent(
             row.user_agent.clone()
         )))
     );
     let found = log.by_source(filter, page);
-    let all = sources(expected);
-    assert_eq!(found.total, all.len());
+    let all_sources = sources(expected);
+    assert_eq!(found.total, all_sources.len());
     assert_eq!(
         found.items,
-        all.into_iter()
+        all_sources
+            .into_iter()
             .skip(page.skip)
             .take(page.take)
             .collect::<Vec<_>>()
@@ -356,7 +357,7 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
     let rate = log.rate(filter, hour);
     let mut hours = counted(expected, |row| row.at.nanos() / 3_600_000_000_000);
     hours.sort_unstable();
-    let seen: Vec<(u64, usize)> = rate
+    let non_empty_buckets: Vec<(u64, usize)> = rate
         .iter()
         .filter(|bucket| bucket.attacks > 0)
         .map(|bucket| (bucket.since.nanos() / 3_600_000_000_000, bucket.attacks))
@@ -365,7 +366,7 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
         .windows(2)
         .all(|pair| pair[1].since == pair[0].since.after(hour))
     {
-        assert_eq!(seen, hours);
+        assert_eq!(non_empty_buckets, hours);
     }
     assert_eq!(
         rate.iter().map(|bucket| bucket.attacks).sum::<usize>(),

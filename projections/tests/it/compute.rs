@@ -157,14 +157,15 @@ impl Cluster {
         self.ask(command).unwrap()
     }
 
-    /// Checks that a command is refused with this code, and with a text that contains `words`.
+    /// Checks that a command is refused with this code, and with a text that contains
+    /// `expected_text`.
     #[track_caller]
-    fn refuse(&mut self, command: ComputeCommand, code: &str, words: &str) {
+    fn refuse(&mut self, command: ComputeCommand, code: &str, expected_text: &str) {
         let rejection = self
             .ask(command.clone())
             .expect_err(&format!("{command:?}"));
         assert!(
-            rejection.code() == code && rejection.to_string().contains(words),
+            rejection.code() == code && rejection.to_string().contains(expected_text),
             "{command:?}: {rejection:?}"
         );
     }
@@ -265,8 +266,8 @@ impl Cluster {
         let next = |state: &Compute| {
             state
                 .leftovers()
-                .map(|(left, _)| left)
-                .find(|left| left.place.host == host)
+                .map(|(leftover, _)| leftover)
+                .find(|leftover| leftover.place.host == host)
                 .cloned()
         };
         while let Some(leftover) = next(self.state()) {

@@ -178,11 +178,11 @@ fn an_explanation_names_the_blocked_port() {
         };
         observed.scope = Scope::AddressPort(port);
         world.observe(1, CommandBody::Observe(AttackEvent::Observed(observed)));
-        let asked = world
+        let port_explanation = world
             .views
             .explain(address(ATTACKER), Some(port), world.now)
             .sentence();
-        (asked, said(&world, ATTACKER))
+        (port_explanation, said(&world, ATTACKER))
     };
     let because = "blocked until 2026-01-02 00:05:00 UTC because it tried 10 wrong passwords within a minute on 10.1.35.18 (bad-registrations, proven, seen by 1 host).";
     let (port, whole) = block(5071);

@@ -84,18 +84,18 @@ impl Pair {
     }
 
     /// Carries out the source's actions. `link` is the percentage of frames that pass its port.
-    fn act(&mut self, mut acts: Vec<AgentAction>, link: u64, now: Duration) {
-        while let Some(act) = acts.pop() {
-            let answer = match act {
+    fn act(&mut self, mut actions: Vec<AgentAction>, link: u64, now: Duration) {
+        while let Some(action) = actions.pop() {
+            let answer = match action {
                 AgentAction::Renew(_, at) => {
                     return self.gate.renewed_at = self.gate.renewed_at.max(at);
                 }
                 AgentAction::Send(..) if !self.chance_percent(link) => continue,
-                AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
-                    Frame::Has(asked, ROUTER)
+                AgentAction::Send(_, Frame::WhoHas(target, _)) if target == address(1) => {
+                    Frame::Has(target, ROUTER)
                 }
-                AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => {
-                    Frame::Has(asked, NIC)
+                AgentAction::Send(_, Frame::WhoHas(target, _)) if self.has_successor => {
+                    Frame::Has(target, NIC)
                 }
                 AgentAction::Send(_, frame) => {
                     self.target.hear("lan", &frame, &[], now, &mut Vec::new());
@@ -105,7 +105,7 @@ impl Pair {
             };
             if self.chance_percent(link) {
                 self.source
-                    .hear("lan", &answer, &self.held(), now, &mut acts);
+                    .hear("lan", &answer, &self.held(), now, &mut actions);
             }
         }
     }
@@ -118,11 +118,16 @@ impl Pair {
         let mut sent = Vec::new();
         self.source.tick(&self.held(), now, &mut source_actions);
         self.target.tick(&[], now, &mut sent);
-        for act in sent {
-            match act {
-                AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
-                    self.target
-                        .hear("lan", &Frame::Has(asked, ROUTER), &[], now, &mut Vec::new());
+        for action in sent {
+            match action {
+                AgentAction::Send(_, Frame::WhoHas(target, _)) if target == address(1) => {
+                    self.target.hear(
+                        "lan",
+                        &Frame::Has(target, ROUTER),
+                        &[],
+                        now,
+                        &mut Vec::new(),
+                    );
                 }
                 AgentAction::Send(_, frame @ Frame::Notice(notice, ..))
                     if self.chance_percent(link) =>
@@ -139,8 +144,8 @@ impl Pair {
                 | AgentAction::AskSip(_) => {}
             }
         }
-        for act in source_actions {
-            self.act(vec![act], link, now);
+        for action in source_actions {
+            self.act(vec![action], link, now);
         }
     }
 }

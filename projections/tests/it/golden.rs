@@ -14,14 +14,14 @@ use std::path::Path;
 use crate::script;
 
 fn check(name: &str, expected: &str) {
-    let told = script::tell(expected);
+    let actual = script::tell(expected);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("golden")
             .join(name);
-        return std::fs::write(path, told).unwrap();
+        return std::fs::write(path, actual).unwrap();
     }
-    assert_eq!(told, expected, "golden/{name} has other results");
+    assert_eq!(actual, expected, "golden/{name} has other results");
 }
 
 macro_rules! scenarios {

@@ -20,19 +20,19 @@ const DENY: Wanted<'_> = Wanted {
 
 #[test]
 fn each_form_has_its_result() {
-    let all: String = samples()
+    let actual: String = samples()
         .iter()
         .map(|(name, text)| format!("== {name}\n{}\n", result(text.as_bytes(), DENY)))
         .collect();
     let path = format!("{GOLDEN}/lists.expected");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, &all).unwrap();
+        fs::write(&path, &actual).unwrap();
     }
     let expected = fs::read_to_string(path).unwrap();
-    for (line, expected) in all.lines().zip(expected.lines()) {
+    for (line, expected) in actual.lines().zip(expected.lines()) {
         assert_eq!(line, expected);
     }
-    assert_eq!(all.len(), expected.len());
+    assert_eq!(actual.len(), expected.len());
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn the_allowlist_gets_what_a_file_allows_and_a_set_can_be_chosen() {
 
 #[test]
 fn other_files_are_refused_with_their_kind() {
-    for (file, said) in [
+    for (file, expected_text) in [
         (&b"PK\x03\x04\x14\0"[..], "save the sheet as CSV"),
         (b"<!DOCTYPE html>\n192.0.2.7", "a web page"),
         (
@@ -119,7 +119,10 @@ fn other_files_are_refused_with_their_kind() {
         ),
         (&[3; 100], "not text"),
     ] {
-        assert!(result(file, DENY).contains(said), "{said}");
+        assert!(
+            result(file, DENY).contains(expected_text),
+            "{expected_text}"
+        );
     }
 }
 
@@ -135,11 +138,11 @@ proptest! {
     ) {
         let samples = samples();
         let mut file = base.get(samples).1.clone().into_bytes();
-        for ([place, other, from], taken, removed, byte) in edits {
+        for ([position, other, from], taken, removed, byte) in edits {
             let other = other.get(samples).1.as_bytes();
-            let place = place.index(file.len() + 1);
+            let position = position.index(file.len() + 1);
             let piece = other[from.index(other.len())..].iter().copied().take(taken).chain(byte);
-            file.splice(place..file.len().min(place + removed), piece);
+            file.splice(position..file.len().min(position + removed), piece);
         }
         fuzzing::list(&file);
     }

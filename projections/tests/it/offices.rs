@@ -48,7 +48,7 @@ impl World {
 
     /// Reports a proven attack, and returns its block.
     fn guess(&mut self, source: &str, system: &str, scope: Scope) -> Option<AddressBlocked> {
-        let CommandBody::Observe(AttackEvent::Observed(seen)) =
+        let CommandBody::Observe(AttackEvent::Observed(observed)) =
             attack(ip(source), Evidence::Proven, Sanction::Block)
         else {
             panic!("no attack");
@@ -56,7 +56,7 @@ impl World {
         let events = self.report(AttackObserved {
             victim: ip(system),
             scope,
-            ..seen
+            ..observed
         });
         let Some(Event::Denylist(DenylistEvent::AddressBlocked(blocked))) = events.last() else {
             return None;

@@ -70,9 +70,9 @@ fn batch(addresses: &[u8]) -> CommandBody {
 #[test]
 fn a_batch_is_one_entry_of_blocks_with_identities_of_their_own() {
     let mut world = World::new();
-    let most: Vec<u8> = (1..=64).collect();
-    assert_eq!(most.len(), MAX_BATCH);
-    assert_eq!(world.submit(batch(&most)).unwrap().len(), MAX_BATCH);
+    let full_batch: Vec<u8> = (1..=64).collect();
+    assert_eq!(full_batch.len(), MAX_BATCH);
+    assert_eq!(world.submit(batch(&full_batch)).unwrap().len(), MAX_BATCH);
     let rows: Vec<_> = world
         .views
         .denylist
@@ -81,7 +81,7 @@ fn a_batch_is_one_entry_of_blocks_with_identities_of_their_own() {
         .collect();
     assert!(rows.len() == MAX_BATCH && rows.iter().all(|(index, _)| *index == LogIndex::new(1)));
     let first = world.commands[0].clone();
-    let of_command: BTreeSet<_> = (0..64).map(|place| block_id(first.id, place)).collect();
+    let of_command: BTreeSet<_> = (0..64).map(|index| block_id(first.id, index)).collect();
     assert_eq!(
         rows.iter()
             .map(|(_, block)| *block)
@@ -105,7 +105,7 @@ fn a_batch_is_applied_whole_or_not_and_names_the_refused_item() {
         items[1].seconds = Some(u64::MAX);
     }
     let many: Vec<u8> = (10..=74).collect();
-    for (wish, code, field, detail) in [
+    for (command, code, field, detail) in [
         (
             batch(&[]),
             "empty_list",
@@ -137,7 +137,7 @@ fn a_batch_is_applied_whole_or_not_and_names_the_refused_item() {
             "items[1].seconds: 18446744073709551615",
         ),
     ] {
-        let refusal = Refusal::from(&world.submit(wish).unwrap_err());
+        let refusal = Refusal::from(&world.submit(command).unwrap_err());
         assert_eq!(
             (refusal.code.as_str(), refusal.field.as_deref()),
             (code, field)
@@ -170,7 +170,7 @@ fn several_addresses_are_unblocked_in_one_entry() {
             .collect();
         CommandBody::UnblockAddresses { networks }
     };
-    for (wish, code) in [
+    for (command, code) in [
         (unblock(&[]), "empty_list"),
         (unblock(&["192.0.2.9/32"]), "not_listed"),
         (
@@ -184,14 +184,14 @@ fn several_addresses_are_unblocked_in_one_entry() {
             "too_many",
         ),
     ] {
-        assert_eq!(world.submit(wish).unwrap_err().code(), code);
+        assert_eq!(world.submit(command).unwrap_err().code(), code);
     }
     assert_eq!(
         world.views.denylist.rows(world.now).count(),
         5,
         "nothing of a refused command is done"
     );
-    let wish = [
+    let command = [
         "192.0.2.1/32",
         "192.0.2.2/32",
         "192.0.2.9/32",
@@ -199,7 +199,7 @@ fn several_addresses_are_unblocked_in_one_entry() {
         "198.51.100.0/24",
     ];
     assert_eq!(
-        world.submit(unblock(&wish)).unwrap().len(),
+        world.submit(unblock(&command)).unwrap().len(),
         3,
         "one for each that was blocked"
     );
@@ -288,19 +288,19 @@ fn a_hosts_first_key_fixes_its_incarnation() {
             key: [key; 32],
         })
     };
-    let said = |world: &World, incarnation, body| {
+    let command_from = |world: &World, incarnation, body| {
         let mut command = world.command(7, 0, body);
         command.origin.incarnation = Incarnation::new(incarnation);
         command
     };
-    world.carry_out(said(&world, 41, key(1))).unwrap();
+    world.carry_out(command_from(&world, 41, key(1))).unwrap();
     assert_eq!(incarnation(&world), Some(Incarnation::new(41)));
-    let other_directory = said(&world, 42, key(2));
+    let other_directory = command_from(&world, 42, key(2));
     assert_eq!(
         world.carry_out(other_directory),
         Err(Rejection::IncarnationMismatch { host })
     );
-    world.carry_out(said(&world, 41, key(3))).unwrap();
+    world.carry_out(command_from(&world, 41, key(3))).unwrap();
     world
         .submit(CommandBody::EnrolHost {
             host,

@@ -257,27 +257,33 @@ fn check_plans(world: &World) {
     for text in ADDRESSES {
         let address = projections::canonical(text.parse().unwrap());
         let verdict = world.model.verdict(address, world.now);
-        let is_due = match verdict {
+        let should_drop = match verdict {
             Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Free => false,
             Verdict::Denied { .. } | Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } => true,
         };
         assert_eq!(
             drops(&whole, address, world.now),
-            is_due,
+            should_drop,
             "{address}: {verdict:?}"
         );
         for port in [None, Some(5060), Some(5061)] {
-            let held = world.model.held(address, port, world.now);
-            let shown = world.views.held(address, port, world.now);
+            let decided_rules = world.model.held(address, port, world.now);
+            let shown_rules = world.views.held(address, port, world.now);
             // If two hosts have the same address, either may be named.
-            let never = if shown.never.is_some() {
-                held.never
+            let never = if shown_rules.never.is_some() {
+                decided_rules.never
             } else {
                 None
             };
-            let shown = AddressRules { never, ..shown };
-            assert_eq!(shown, held, "what is shown is what is decided");
-            let is_narrow = precedence::ruling(&held).step == precedence::Step::PortBlock;
+            let shown_rules = AddressRules {
+                never,
+                ..shown_rules
+            };
+            assert_eq!(
+                shown_rules, decided_rules,
+                "what is shown is what is decided"
+            );
+            let is_narrow = precedence::ruling(&decided_rules).step == precedence::Step::PortBlock;
             let ports = whole.port_blocks.get(&address);
             let is_planned =
                 ports.is_some_and(|ports| port.is_some_and(|port| ports.contains_key(&port)));
@@ -300,7 +306,10 @@ fn check_plans(world: &World) {
             );
         }
         let rows = world.views.denylist.rows_of(address, world.now).count();
-        assert!(!is_due || rows > 0, "{address} is dropped and not shown");
+        assert!(
+            !should_drop || rows > 0,
+            "{address} is dropped and not shown"
+        );
     }
     let (denied, blocked): (Vec<_>, Vec<_>) = world
         .views
@@ -391,19 +400,19 @@ fn check_facts(world: &World) {
     for (_, envelope) in &world.log {
         for recorded in &envelope.events {
             if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = &recorded.event {
-                let lasts = blocked.until.since(envelope.accepted_at);
-                assert!(lasts > Duration::ZERO);
+                let duration = blocked.until.since(envelope.accepted_at);
+                assert!(duration > Duration::ZERO);
                 if blocked.sanction == Sanction::SoftBlock {
                     assert_eq!(blocked.block_count, 0);
-                    assert!(lasts <= Duration::from_secs(SOFT_BLOCK_SECONDS * 11 / 10));
-                    assert!(lasts <= Duration::from_secs(300));
+                    assert!(duration <= Duration::from_secs(SOFT_BLOCK_SECONDS * 11 / 10));
+                    assert!(duration <= Duration::from_secs(300));
                 }
                 if blocked.block_count > 0 {
                     let steps = [3_600, 14_400, 86_400];
                     let step = steps[usize::try_from(blocked.block_count - 1).unwrap().min(2)];
                     let tenth = Duration::from_secs(step / 10);
                     assert!(
-                        lasts.abs_diff(Duration::from_secs(step)) <= tenth,
+                        duration.abs_diff(Duration::from_secs(step)) <= tenth,
                         "{blocked:?}"
                     );
                 }
@@ -532,20 +541,20 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_checkpoint_is_refused(steps in steps(), place in any::<prop::sample::Index>(), bit in 0..8_u32) {
+    fn a_damaged_checkpoint_is_refused(steps in steps(), position in any::<prop::sample::Index>(), bit in 0..8_u32) {
         let mut world = World::new();
         for step in steps.iter() {
             take(&mut world, step);
         }
         let whole = Checkpoint::of(&world.views).unwrap().to_bytes().unwrap();
         let mut flipped = whole.clone();
-        flipped[place.index(whole.len())] ^= 1 << bit;
+        flipped[position.index(whole.len())] ^= 1 << bit;
         prop_assert_eq!(Checkpoint::from_bytes(&flipped), Err(CheckpointError::Damaged));
-        prop_assert_eq!(Checkpoint::from_bytes(&whole[..place.index(whole.len())]), Err(CheckpointError::Damaged));
+        prop_assert_eq!(Checkpoint::from_bytes(&whole[..position.index(whole.len())]), Err(CheckpointError::Damaged));
         // Any bytes give an error or a state, never a panic, even without the checksum.
         let mut state = world.model.encode().unwrap();
-        let place = place.index(state.len());
-        state[place] ^= 1 << bit;
+        let position = position.index(state.len());
+        state[position] ^= 1 << bit;
         drop(Model::decode(&state, &mut |_| None));
         drop(<ReadModels as Projection>::decode(&state, &mut |_| None));
     }

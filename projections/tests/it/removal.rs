@@ -92,7 +92,7 @@ impl Prng {
 fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
     let address: IpAddr = prng.one_of(&ADDRESSES).parse().unwrap();
     let network: IpNet = prng.one_of(&NETWORKS).parse().unwrap();
-    let on = prng.one_of(&AddressList::ALL);
+    let address_list = prng.one_of(&AddressList::ALL);
     let seconds = prng.one_of(&[None, Some(60), Some(600), Some(6_000)]);
     let end = |world: &World, seconds: Option<u64>| {
         seconds.map_or(Timestamp::MAX, |seconds| {
@@ -128,21 +128,24 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
             format!("unblock {address}")
         }
         3 | 4 => {
-            if world.submit(list(on, network, seconds, b"")).is_ok() {
+            if world
+                .submit(list(address_list, network, seconds, b""))
+                .is_ok()
+            {
                 let end = end(world, seconds);
-                rules.list(on).insert(network, end);
+                rules.list(address_list).insert(network, end);
             }
-            format!("{} {network} {seconds:?}", on.name())
+            format!("{} {network} {seconds:?}", address_list.name())
         }
         5 | 6 => {
             let body = CommandBody::DelistNetworks {
-                list: on,
+                list: address_list,
                 networks: vec![network],
             };
             if world.submit(body).is_ok() {
-                rules.list(on).remove(&network);
+                rules.list(address_list).remove(&network);
             }
-            format!("{} remove {network}", on.name())
+            format!("{} remove {network}", address_list.name())
         }
         _ => {
             let seconds = prng.one_of(&[30, 300, 3_000]);
@@ -187,22 +190,22 @@ fn removing_a_rule_never_disables_another_one() {
             for text in ADDRESSES {
                 let address = text.parse().unwrap();
                 let verdict = world.model.verdict(address, now);
-                let is_due = rules.drop(address, now);
+                let should_drop = rules.drop(address, now);
                 assert_eq!(
                     verdict.drops(),
-                    is_due,
+                    should_drop,
                     "seed {seed}: {address} is {verdict:?} after {steps:#?}"
                 );
                 let rows = world.views.denylist.rows_of(address, now).count();
                 assert!(
-                    !is_due || rows > 0,
+                    !should_drop || rows > 0,
                     "seed {seed}: no row says why {address} is dropped"
                 );
             }
-            let kept = live(&world.plan, now);
+            let incremental = live(&world.plan, now);
             let whole = desired(&world.model, THIS, now);
             assert_eq!(
-                kept, whole,
+                incremental, whole,
                 "seed {seed}: change by change, and whole, after {steps:#?}"
             );
         }

@@ -25,18 +25,18 @@ use crate::world::{THIS, World, administrator, attack, auth_failures};
 type ChapterEntry<'a> = (ChapterNumber, &'a Chapter);
 
 /// Runs a scenario: keeps comments and commands, and writes the actual results.
-pub(crate) fn tell(story: &str) -> String {
+pub(crate) fn tell(scenario: &str) -> String {
     let mut world = World::new();
-    let mut told = String::new();
-    for line in story.lines().filter(|line| !line.starts_with("  ")) {
-        writeln!(told, "{line}").unwrap();
+    let mut output = String::new();
+    for line in scenario.lines().filter(|line| !line.starts_with("  ")) {
+        writeln!(output, "{line}").unwrap();
         if let Some(command) = line.strip_prefix("> ") {
             for result in obey(&mut world, command) {
-                writeln!(told, "  {result}").unwrap();
+                writeln!(output, "  {result}").unwrap();
             }
         }
     }
-    told
+    output
 }
 
 fn obey(world: &mut World, line: &str) -> Vec<String> {
@@ -150,9 +150,9 @@ fn attack_with(body: CommandBody, options: &[&str]) -> Step {
 
 /// The step that decides, and the skipped ones before it.
 fn ruling(world: &World, address: IpAddr, port: Option<u16>) -> Vec<String> {
-    let held = world.model.held(address, port, world.now);
-    assert_eq!(held, world.views.held(address, port, world.now));
-    let ruling = precedence::ruling(&held);
+    let rules = world.model.held(address, port, world.now);
+    assert_eq!(rules, world.views.held(address, port, world.now));
+    let ruling = precedence::ruling(&rules);
     let passed = ruling
         .passed
         .iter()
@@ -354,11 +354,11 @@ fn render(world: &mut World, step: &Step) -> Vec<String> {
         None => world.submit(step.body.clone()),
         Some(host) => {
             let now = world.now;
-            let known = world
+            let last_sequence = world
                 .model
                 .acknowledged(HostId::new(host), log_format::ids::Incarnation::new(1))
                 .get();
-            let mut command = world.command(host, known + 1, step.body.clone());
+            let mut command = world.command(host, last_sequence + 1, step.body.clone());
             command.observed_at = now.before(std::time::Duration::from_secs(step.late_seconds));
             world.carry_out(command)
         }
@@ -409,8 +409,8 @@ fn chapter_text(entry: ChapterEntry<'_>) -> String {
 
 fn event(fact: &Event, now: Timestamp) -> String {
     match fact {
-        Event::Attack(AttackEvent::Observed(seen)) => {
-            format!("observed {} {}", seen.source, seen.evidence.name())
+        Event::Attack(AttackEvent::Observed(observed)) => {
+            format!("observed {} {}", observed.source, observed.evidence.name())
         }
         Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => {
             let deltas = counted.deltas.iter();
@@ -419,7 +419,9 @@ fn event(fact: &Event, now: Timestamp) -> String {
                 .collect();
             format!("counted {}", deltas.join(", "))
         }
-        Event::Attack(AttackEvent::KnownSourcesSeen(seen)) => format!("standing {:?}", seen.pairs),
+        Event::Attack(AttackEvent::KnownSourcesSeen(observed)) => {
+            format!("standing {:?}", observed.pairs)
+        }
         Event::Attack(AttackEvent::PhonesSpared(spared)) => format!("spared {:?}", spared.phones),
         Event::Attack(AttackEvent::Noted(noted)) => {
             format!("noted {} {}", noted.source, noted.kind.name())
@@ -519,7 +521,7 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         spared: _,
         allowed,
         never_block,
-        settings: terms,
+        settings,
         customers,
     } = plan;
     assert!(
@@ -529,12 +531,12 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
     let timed = |name: &str, (address, until): (&IpAddr, &Timestamp)| {
         format!("{name} {address} {}", end(Some(*until), now))
     };
-    let ports: Vec<String> = terms
+    let ports: Vec<String> = settings
         .sip_ports
         .iter()
         .map(|range| format!("{}-{}", range.first, range.last))
         .collect();
-    std::iter::once(format!("{:?} on {}", terms.mode, ports.join(",")))
+    std::iter::once(format!("{:?} on {}", settings.mode, ports.join(",")))
         .chain(
             never_block
                 .iter()
@@ -571,11 +573,11 @@ fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
         spared: _,
         allowed,
         never_block,
-        settings: terms,
+        settings,
         customers,
     } = change;
     assert_eq!(
-        (pairs, never_block, terms, customers),
+        (pairs, never_block, settings, customers),
         (&None, &None, &None, &Default::default())
     );
     let addresses = addresses.iter().map(|(address, plan)| match plan {

@@ -57,11 +57,11 @@ impl World {
 
     /// Submits a host's observation under its next sequence number.
     pub(crate) fn observe(&mut self, host: u64, body: CommandBody) -> Vec<Event> {
-        let known = self
+        let last_sequence = self
             .model
             .acknowledged(HostId::new(host), Incarnation::new(1))
             .get();
-        let command = self.command(host, known + 1, body);
+        let command = self.command(host, last_sequence + 1, body);
         self.carry_out(command)
             .expect("an observation is never refused")
     }

@@ -18,15 +18,15 @@ pub(crate) fn run(bytes: &[u8]) {
     let mut engine =
         Engine::with_filter(Policy::default(), [7; 16], FilterSize::for_nonces(NONCES));
     let mut findings = Vec::new();
-    let mut shown = Shown::default();
+    let mut traffic = Shown::default();
     let mut rest = bytes;
     while let Some(([route, high, low], after)) = rest.split_first_chunk() {
         let length = usize::from(u16::from_be_bytes([*high, *low]));
         let (payload, after) = after.split_at_checked(length).unwrap_or((after, &[]));
         rest = after;
-        shown.send(&mut engine, *route, payload, &mut findings);
+        traffic.send(&mut engine, *route, payload, &mut findings);
     }
-    shown.check(&engine.statistics(), &findings);
+    traffic.check(&engine.statistics(), &findings);
 }
 
 #[derive(Default)]

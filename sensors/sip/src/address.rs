@@ -41,14 +41,14 @@ impl<'a> NameAddr<'a> {
 
     #[inline(never)]
     fn read_any(value: &'a [u8]) -> Self {
-        let mark = scan::find_unquoted_either(value, b'<', b';');
-        let semicolon = mark.filter(|mark| value.get(*mark) == Some(&b';'));
+        let delimiter = scan::find_unquoted_either(value, b'<', b';');
+        let semicolon = delimiter.filter(|delimiter| value.get(*delimiter) == Some(&b';'));
         let open = match semicolon {
             Some(semicolon) => {
                 let (_, rest) = scan::split(value, semicolon);
                 scan::find_unquoted(rest, b'<').map(|open| semicolon + open)
             }
-            None => mark,
+            None => delimiter,
         };
         // An unbalanced quotation mark must not hide the URI.
         let Some(open) = open.or_else(|| scan::find(value, b'<')) else {

@@ -112,38 +112,38 @@ impl Name {
     /// including the equals sign.
     #[inline(always)]
     fn usual(parameter: &[u8]) -> Option<(Self, usize)> {
-        let is = |name: &[u8]| parameter.starts_with(name);
+        let starts_with = |name: &[u8]| parameter.starts_with(name);
         let found = match parameter.first()? {
-            b'a' if is(b"algorithm=") => (Self::Algorithm, 10),
-            b'c' if is(b"cnonce=") => (Self::Cnonce, 7),
-            b'n' if is(b"nonce=") => (Self::Nonce, 6),
-            b'n' if is(b"nc=") => (Self::Nc, 3),
-            b'o' if is(b"opaque=") => (Self::Opaque, 7),
-            b'q' if is(b"qop=") => (Self::Qop, 4),
-            b'r' if is(b"realm=") => (Self::Realm, 6),
-            b'r' if is(b"response=") => (Self::Response, 9),
-            b's' if is(b"stale=") => (Self::Stale, 6),
-            b'u' if is(b"username=") => (Self::Username, 9),
-            b'u' if is(b"uri=") => (Self::Uri, 4),
+            b'a' if starts_with(b"algorithm=") => (Self::Algorithm, 10),
+            b'c' if starts_with(b"cnonce=") => (Self::Cnonce, 7),
+            b'n' if starts_with(b"nonce=") => (Self::Nonce, 6),
+            b'n' if starts_with(b"nc=") => (Self::Nc, 3),
+            b'o' if starts_with(b"opaque=") => (Self::Opaque, 7),
+            b'q' if starts_with(b"qop=") => (Self::Qop, 4),
+            b'r' if starts_with(b"realm=") => (Self::Realm, 6),
+            b'r' if starts_with(b"response=") => (Self::Response, 9),
+            b's' if starts_with(b"stale=") => (Self::Stale, 6),
+            b'u' if starts_with(b"username=") => (Self::Username, 9),
+            b'u' if starts_with(b"uri=") => (Self::Uri, 4),
             _ => return None,
         };
         Some(found)
     }
 
     fn read(name: &[u8]) -> Self {
-        let is = |usual: &[u8]| name == usual || name.eq_ignore_ascii_case(usual);
+        let name_is = |usual: &[u8]| name == usual || name.eq_ignore_ascii_case(usual);
         match name.len() {
-            2 if is(b"nc") => Self::Nc,
-            3 if is(b"uri") => Self::Uri,
-            3 if is(b"qop") => Self::Qop,
-            5 if is(b"nonce") => Self::Nonce,
-            5 if is(b"realm") => Self::Realm,
-            5 if is(b"stale") => Self::Stale,
-            6 if is(b"cnonce") => Self::Cnonce,
-            6 if is(b"opaque") => Self::Opaque,
-            8 if is(b"username") => Self::Username,
-            8 if is(b"response") => Self::Response,
-            9 if is(b"algorithm") => Self::Algorithm,
+            2 if name_is(b"nc") => Self::Nc,
+            3 if name_is(b"uri") => Self::Uri,
+            3 if name_is(b"qop") => Self::Qop,
+            5 if name_is(b"nonce") => Self::Nonce,
+            5 if name_is(b"realm") => Self::Realm,
+            5 if name_is(b"stale") => Self::Stale,
+            6 if name_is(b"cnonce") => Self::Cnonce,
+            6 if name_is(b"opaque") => Self::Opaque,
+            8 if name_is(b"username") => Self::Username,
+            8 if name_is(b"response") => Self::Response,
+            9 if name_is(b"algorithm") => Self::Algorithm,
             _ => Self::Other,
         }
     }

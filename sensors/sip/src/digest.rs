@@ -22,23 +22,23 @@ pub struct Answer<'a> {
 /// The `response` value that answers the challenge.
 pub fn response(challenge: &Challenge<'_>, answer: &Answer<'_>) -> String {
     let nc = format!("{:08x}", answer.nc);
-    let secret = hash(&[
+    let ha1 = hash(&[
         answer.username.as_bytes(),
         &unescaped(challenge.realm).collect::<Vec<_>>(),
         answer.password.as_bytes(),
     ]);
-    let request = hash(&[answer.method.as_bytes(), answer.uri.as_bytes()]);
+    let ha2 = hash(&[answer.method.as_bytes(), answer.uri.as_bytes()]);
     if is_auth_offered(challenge) {
         hash(&[
-            secret.as_bytes(),
+            ha1.as_bytes(),
             challenge.nonce,
             nc.as_bytes(),
             answer.cnonce.as_bytes(),
             b"auth",
-            request.as_bytes(),
+            ha2.as_bytes(),
         ])
     } else {
-        hash(&[secret.as_bytes(), challenge.nonce, request.as_bytes()])
+        hash(&[ha1.as_bytes(), challenge.nonce, ha2.as_bytes()])
     }
 }
 

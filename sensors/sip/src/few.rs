@@ -41,9 +41,9 @@ mod tests {
         let text =
             b"ACK sip:a SIP/2.0\r\nUser-Agent: a\r\nX: x\r\nuser-agent:b\r\nUser-Agent : c \r\n\
             Server: s\r\n\r\nUser-Agent: d";
-        let few = crate::parse(text).unwrap().user_agents;
-        assert_eq!(few.iter().collect::<Vec<_>>(), [b"a", b"b", b"c"]);
-        assert_eq!(few.first(), Some(&b"a"[..]));
+        let user_agents = crate::parse(text).unwrap().user_agents;
+        assert_eq!(user_agents.iter().collect::<Vec<_>>(), [b"a", b"b", b"c"]);
+        assert_eq!(user_agents.first(), Some(&b"a"[..]));
         assert!(
             crate::parse(b"ACK sip:a SIP/2.0\r\n\r\n")
                 .unwrap()

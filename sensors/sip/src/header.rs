@@ -27,23 +27,23 @@ impl HeaderName {
     #[inline]
     pub fn read(name: &[u8]) -> Self {
         // Nearly all names are in the RFC's spelling and compared as a word or two.
-        let is = |usual: &[u8]| name == usual || name.eq_ignore_ascii_case(usual);
+        let name_is = |usual: &[u8]| name == usual || name.eq_ignore_ascii_case(usual);
         match name.len() {
             1 => Self::compact(name),
-            2 if is(b"To") => Self::To,
-            3 if is(b"Via") => Self::Via,
-            4 if is(b"From") => Self::From,
-            4 if is(b"CSeq") => Self::CSeq,
-            6 if is(b"Server") => Self::Server,
-            7 if is(b"Call-ID") => Self::CallId,
-            7 if is(b"Contact") => Self::Contact,
-            7 if is(b"Expires") => Self::Expires,
-            10 if is(b"User-Agent") => Self::UserAgent,
-            13 if is(b"Authorization") => Self::Authorization,
-            14 if is(b"Content-Length") => Self::ContentLength,
-            16 if is(b"WWW-Authenticate") => Self::WwwAuthenticate,
-            18 if is(b"Proxy-Authenticate") => Self::ProxyAuthenticate,
-            19 if is(b"Proxy-Authorization") => Self::ProxyAuthorization,
+            2 if name_is(b"To") => Self::To,
+            3 if name_is(b"Via") => Self::Via,
+            4 if name_is(b"From") => Self::From,
+            4 if name_is(b"CSeq") => Self::CSeq,
+            6 if name_is(b"Server") => Self::Server,
+            7 if name_is(b"Call-ID") => Self::CallId,
+            7 if name_is(b"Contact") => Self::Contact,
+            7 if name_is(b"Expires") => Self::Expires,
+            10 if name_is(b"User-Agent") => Self::UserAgent,
+            13 if name_is(b"Authorization") => Self::Authorization,
+            14 if name_is(b"Content-Length") => Self::ContentLength,
+            16 if name_is(b"WWW-Authenticate") => Self::WwwAuthenticate,
+            18 if name_is(b"Proxy-Authenticate") => Self::ProxyAuthenticate,
+            19 if name_is(b"Proxy-Authorization") => Self::ProxyAuthorization,
             _ => Self::Other,
         }
     }

@@ -68,17 +68,17 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
     );
     let (scanned, beyond) = scan::split(datagram, MAX_SCANNED);
     // Line ends before the start line are ignored (RFC 3261, 7.5).
-    let blank =
-        scan::find_where(scanned, |byte| !matches!(byte, b'\r' | b'\n')).ok_or(ParseError {
+    let leading_line_ends = scan::find_where(scanned, |byte| !matches!(byte, b'\r' | b'\n'))
+        .ok_or(ParseError {
             kind: ErrorKind::Empty,
             offset: 0,
         })?;
-    let (_, text) = scan::split(scanned, blank);
+    let (_, text) = scan::split(scanned, leading_line_ends);
     let line_end = scan::find(text, b'\n').map_or(text.len(), |feed| feed + 1);
     let (line, block) = scan::split(text, line_end);
     let start = start_line::parse(line).map_err(|kind| ParseError {
         kind,
-        offset: blank,
+        offset: leading_line_ends,
     })?;
 
     // The message is filled in place, since copying it would stall on the many small writes.
@@ -86,7 +86,7 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
     if let Ok(message) = &mut parsed {
         let version = start.version();
         if version != b"SIP/2.0" && !version.eq_ignore_ascii_case(b"SIP/2.0") {
-            message.defects.note(Defect::Version, blank);
+            message.defects.note(Defect::Version, leading_line_ends);
         }
         if message.read_usual_headers().is_none() {
             let at_end = if beyond.is_empty() {
@@ -94,9 +94,9 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
             } else {
                 Defect::TooLong
             };
-            message.read_headers(blank + line.len(), at_end);
+            message.read_headers(leading_line_ends + line.len(), at_end);
         }
-        message.check(blank + line.len(), datagram);
+        message.check(leading_line_ends + line.len(), datagram);
     }
     parsed
 }
@@ -127,11 +127,11 @@ impl<'a> Message<'a> {
         let mut present = 0;
         let mut base = 0;
         while base < block.len() {
-            let mut feeds = scan::feeds_from(block, base);
-            while feeds != 0 {
-                let end = base + feeds.trailing_zeros() as usize + 1;
-                feeds &= feeds - 1;
-                let (kind, value) = match spelling::read(block.get(start..)?) {
+            let mut line_feed_mask = scan::feeds_from(block, base);
+            while line_feed_mask != 0 {
+                let end = base + line_feed_mask.trailing_zeros() as usize + 1;
+                line_feed_mask &= line_feed_mask - 1;
+                let (kind, value_start) = match spelling::read(block.get(start..)?) {
                     Some(spelling) => (spelling.name, start + usize::from(spelling.length)),
                     None => match block.get(start..end)? {
                         b"\r\n" | b"\n" => {
@@ -141,13 +141,13 @@ impl<'a> Message<'a> {
                         }
                         [b' ' | b'\t', ..] => return None,
                         line => header::read(line)
-                            .map(|(name, value)| (name.kind(), end - value.len()))?,
+                            .map(|(name, value_start)| (name.kind(), end - value_start.len()))?,
                     },
                 };
                 // All unknown headers write to one spare slot, which saves a branch.
                 let bit = kind.bit() & !HeaderName::Other.bit();
                 if present & bit == 0 {
-                    *self.value_ranges.get_mut(kind as usize)? = (value as u16, end as u16);
+                    *self.value_ranges.get_mut(kind as usize)? = (value_start as u16, end as u16);
                     present |= bit;
                 } else if REPEATABLE & bit != 0 {
                     self.repeated |= bit;

@@ -129,11 +129,11 @@ fn headers_count_wherever_they_stand() {
         .trim_start()
         .split_once("\r\n")
         .unwrap();
-    let room = LONGEST - start.len() - headers.len();
-    let long = |name: &str| format!("{name}: {}\r\n", "y".repeat(room - name.len() - 4));
+    let spare_bytes = LONGEST - start.len() - headers.len();
+    let long = |name: &str| format!("{name}: {}\r\n", "y".repeat(spare_bytes - name.len() - 4));
     for before in [
         "X: y\r\n".repeat(60),
-        "x:\r\n".repeat(room / 4),
+        "x:\r\n".repeat(spare_bytes / 4),
         long("User-Agent"),
         long("Subject"),
     ] {
@@ -272,9 +272,12 @@ fn the_work_grows_with_the_message_and_no_faster() {
             while bytes.len() < 2 * MAX_SCANNED {
                 bytes.extend_from_slice(unit);
             }
-            let took = steps(&bytes);
+            let step_count = steps(&bytes);
             let bound = MAX_SCANNED * STEPS_PER_BYTE + STEPS_FREE;
-            assert!(took <= bound, "{took} > {bound} for {prefix:?} {unit:?}");
+            assert!(
+                step_count <= bound,
+                "{step_count} > {bound} for {prefix:?} {unit:?}"
+            );
         }
     }
 }
@@ -292,8 +295,8 @@ proptest::proptest! {
         doubled in 1..20_usize,
     ) {
         let mut bytes = REGISTER.to_vec();
-        for (place, byte) in edits {
-            bytes[place] = byte;
+        for (index, byte) in edits {
+            bytes[index] = byte;
         }
         bytes.truncate(bytes.len() - cut);
         let bytes = bytes.repeat(doubled);
@@ -321,7 +324,7 @@ fn twice_as_long_a_hostile_message_takes_about_twice_the_steps() {
     let inputs = crate::hostile::INPUTS;
     // Up to the scanned length. The limit on all steps covers longer input.
     for size in [480, 960, 1_920, 3_840, 7_680, 15_360, 30_720] {
-        let grown = |name: &str, short: &[u8], long: &[u8]| {
+        let check_growth = |name: &str, short: &[u8], long: &[u8]| {
             let once = steps(short);
             let twice = steps(long);
             assert!(
@@ -330,14 +333,14 @@ fn twice_as_long_a_hostile_message_takes_about_twice_the_steps() {
             );
         };
         for input in inputs {
-            grown(input.name, &input.message(size), &input.message(2 * size));
+            check_growth(input.name, &input.message(size), &input.message(2 * size));
         }
-        grown(
+        check_growth(
             "long-uri",
             &crate::hostile::long_uri(size),
             &crate::hostile::long_uri(2 * size),
         );
-        grown(
+        check_growth(
             "blank-uri",
             &crate::hostile::blank_uri(size),
             &crate::hostile::blank_uri(2 * size),

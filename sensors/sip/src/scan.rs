@@ -230,39 +230,39 @@ pub(crate) fn find_unquoted(haystack: &[u8], wanted: u8) -> Option<usize> {
 /// Like [`find_unquoted`], but finds either of two bytes.
 #[inline]
 pub(crate) fn find_unquoted_either(haystack: &[u8], one: u8, other: u8) -> Option<usize> {
-    let mut seen = 0;
+    let mut offset = 0;
     loop {
-        let (_, unseen) = split(haystack, seen);
+        let (_, unseen) = split(haystack, offset);
         let index = if one == other {
             find_either(unseen, one, b'"')?
         } else {
             find_any(unseen, [one, other, b'"'])?
         };
         if unseen.get(index) != Some(&b'"') {
-            return Some(seen + index);
+            return Some(offset + index);
         }
         let (_, quoted) = split_around(unseen, index);
-        seen += index + 1 + find_end_quote(quoted)? + 1;
+        offset += index + 1 + find_end_quote(quoted)? + 1;
     }
 }
 
 /// The index of the closing quotation mark. `quoted` begins after the opening one.
 #[inline]
 pub(crate) fn find_end_quote(quoted: &[u8]) -> Option<usize> {
-    let mut seen = 0;
+    let mut offset = 0;
     loop {
-        let (_, unseen) = split(quoted, seen);
+        let (_, unseen) = split(quoted, offset);
         // Skip the search if the very next byte is an escape or the closing quote.
         let index = match unseen {
             [b'"' | b'\\', ..] => 0,
             _ => find_either(unseen, b'"', b'\\')?,
         };
         if unseen.get(index) == Some(&b'"') {
-            return Some(seen + index);
+            return Some(offset + index);
         }
         // The byte after a backslash is part of the string.
         step(2);
-        seen += index + 2;
+        offset += index + 2;
     }
 }
 

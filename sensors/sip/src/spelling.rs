@@ -64,7 +64,7 @@ const fn index(second: u8, length: usize) -> usize {
 
 #[expect(clippy::indexing_slicing, reason = "runs at compile time")]
 const fn spellings() -> [Spelling; SLOTS] {
-    let mut all = [Spelling {
+    let mut table = [Spelling {
         text: [0; 16],
         bytes: u32::MAX,
         length: 0,
@@ -74,7 +74,7 @@ const fn spellings() -> [Spelling; SLOTS] {
     while number < NAMES.len() {
         let text = NAMES[number].0.as_bytes();
         let name = NAMES[number].1;
-        let spelling = &mut all[index(text[1], text.len())];
+        let spelling = &mut table[index(text[1], text.len())];
         assert!(
             spelling.length == 0,
             "two names have one place: choose another stride"
@@ -90,7 +90,7 @@ const fn spellings() -> [Spelling; SLOTS] {
         spelling.name = name;
         number += 1;
     }
-    all
+    table
 }
 
 #[cfg(test)]

@@ -40,15 +40,15 @@ impl<'a> Via<'a> {
     /// before names, or parameters that begin like `maddr` or like a second branch.
     #[inline]
     fn plain_branch_of(value: &'a [u8]) -> Option<&'a [u8]> {
-        let mut ends = scan::marks_alone(value, b';', [b',', b'"', b'%'])?;
+        let mut semicolon_mask = scan::marks_alone(value, b';', [b',', b'"', b'%'])?;
         let mut branch = None;
-        while ends != 0 {
-            let start = ends.trailing_zeros() as usize + 1;
-            ends &= ends - 1;
+        while semicolon_mask != 0 {
+            let start = semicolon_mask.trailing_zeros() as usize + 1;
+            semicolon_mask &= semicolon_mask - 1;
             match value.get(start..)? {
                 [b'a' | b'c'..=b'l' | b'n'..=b'z', ..] => {}
                 rest if branch.is_none() && rest.starts_with(b"branch=") => {
-                    let end = value.len().min(ends.trailing_zeros() as usize);
+                    let end = value.len().min(semicolon_mask.trailing_zeros() as usize);
                     branch = Some(scan::trim(value.get(start + b"branch=".len()..end)?));
                 }
                 _ => return None,
@@ -71,13 +71,15 @@ impl<'a> Via<'a> {
                 _ => return true,
             }
             let name = scan::trim_start(rest);
-            let is = |wanted: &[u8]| {
+            let name_starts_with = |wanted: &[u8]| {
                 name.get(..wanted.len())
                     .is_some_and(|name| name.eq_ignore_ascii_case(wanted))
             };
             match name.first() {
-                Some(b'm' | b'M') if is(b"maddr") => return true,
-                Some(b'b' | b'B') if std::mem::replace(&mut has_branch, true) && is(b"branch") => {
+                Some(b'm' | b'M') if name_starts_with(b"maddr") => return true,
+                Some(b'b' | b'B')
+                    if std::mem::replace(&mut has_branch, true) && name_starts_with(b"branch") =>
+                {
                     return true;
                 }
                 _ => {}

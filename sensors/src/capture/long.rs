@@ -47,13 +47,13 @@ impl LongFrames {
         start: &Frame<'_>,
         mut read: impl FnMut() -> Option<LongFrame>,
     ) -> Option<&[u8]> {
-        let is_it = |long: &LongFrame| {
+        let matches_start = |long: &LongFrame| {
             long.original_length == start.original_length && long.bytes.starts_with(start.bytes)
         };
         let mut found = self
             .ahead
             .iter()
-            .position(is_it)
+            .position(matches_start)
             .and_then(|index| self.ahead.remove(index));
         for _ in 0..MAX_READ {
             if found.is_some() {
@@ -65,7 +65,7 @@ impl LongFrames {
                 self.ahead.pop_front_if(|oldest| oldest.at <= start.at)?;
             }
             match read()? {
-                long if is_it(&long) => found = Some(long),
+                long if matches_start(&long) => found = Some(long),
                 long => self.ahead.push_back(long),
             }
         }

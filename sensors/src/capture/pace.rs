@@ -50,9 +50,9 @@ impl Pace {
     #[inline]
     pub(super) fn note(&mut self, at: Timestamp) {
         // The clock of the frames may be set back.
-        let passed = at.since(self.since).max(self.since.since(at));
-        if passed >= WINDOW {
-            self.before = if passed < 2 * WINDOW { self.frames } else { 0 };
+        let elapsed = at.since(self.since).max(self.since.since(at));
+        if elapsed >= WINDOW {
+            self.before = if elapsed < 2 * WINDOW { self.frames } else { 0 };
             self.since = at;
             self.frames = 0;
         }
@@ -67,8 +67,8 @@ impl Pace {
 
     /// How long to pause now that all frames are read; `None`: wake for the next frame.
     pub(super) fn pause(&mut self) -> Option<Duration> {
-        let news = std::mem::take(&mut self.news);
-        if news == 0 || self.frames.max(self.before) < BUSY {
+        let new_frames = std::mem::take(&mut self.news);
+        if new_frames == 0 || self.frames.max(self.before) < BUSY {
             self.pauses = 0;
             return None;
         }
@@ -82,7 +82,7 @@ impl Pace {
         {
             LONG_PAUSE
         } else {
-            (self.last_pause * BATCH / news).clamp(LONG_PAUSE, CALM_PAUSE)
+            (self.last_pause * BATCH / new_frames).clamp(LONG_PAUSE, CALM_PAUSE)
         };
         Some(self.last_pause)
     }

@@ -86,17 +86,17 @@ impl Borders {
         end: u128,
         wanted: impl Fn(Country) -> bool,
     ) -> Vec<(u128, u128)> {
-        let mut stretches = Vec::new();
-        let mut open = None;
+        let mut ranges = Vec::new();
+        let mut range_start = None;
         for (first, country) in self.starting_with(0) {
             if country.is_some_and(&wanted) {
-                open.get_or_insert(first);
+                range_start.get_or_insert(first);
             } else {
-                stretches.extend(open.take().map(|start| (start, first - 1)));
+                ranges.extend(range_start.take().map(|start| (start, first - 1)));
             }
         }
-        stretches.extend(open.map(|start| (start, end)));
-        stretches
+        ranges.extend(range_start.map(|start| (start, end)));
+        ranges
     }
 
     /// The borders from the start of this run on.
@@ -106,7 +106,7 @@ impl Borders {
             .get(run)
             .and_then(|offset| self.bytes.get(*offset..))
             .unwrap_or_default();
-        let mut known = self.firsts.get(run).copied();
+        let mut run_start = self.firsts.get(run).copied();
         let mut first = 0;
         std::iter::from_fn(move || {
             let (head, digits) = rest.split_first_chunk()?;
@@ -116,7 +116,7 @@ impl Borders {
                 .iter()
                 .rev()
                 .fold(0, |number, digit| number << 8 | u128::from(*digit));
-            first = known
+            first = run_start
                 .take()
                 .unwrap_or_else(|| first + (digits << (8 * (head >> 2 & 15))));
             rest = after;

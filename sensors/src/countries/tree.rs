@@ -75,15 +75,15 @@ impl Tree<'_> {
         alias: Option<u32>,
         mut each: impl FnMut(Part),
     ) -> Result<(), Endless> {
-        let mut ahead = vec![whole];
+        let mut stack = vec![whole];
         let mut steps = 0;
         while let Some(
             part @ Part {
                 record,
                 first,
-                open,
+                open: host_bits,
             },
-        ) = ahead.pop()
+        ) = stack.pop()
         {
             if self.nodes <= record || Some(record) == alias {
                 each(part);
@@ -93,17 +93,17 @@ impl Tree<'_> {
             if steps > MAX_STEPS {
                 return Err(Endless);
             }
-            let open = open.checked_sub(1).ok_or(Endless)?;
+            let host_bits = host_bits.checked_sub(1).ok_or(Endless)?;
             let [zero, one] = self.node(record);
-            ahead.push(Part {
+            stack.push(Part {
                 record: one,
-                first: first | (1 << open),
-                open,
+                first: first | (1 << host_bits),
+                open: host_bits,
             });
-            ahead.push(Part {
+            stack.push(Part {
                 record: zero,
                 first,
-                open,
+                open: host_bits,
             });
         }
         Ok(())
@@ -111,8 +111,8 @@ impl Tree<'_> {
 
     /// The record above all IPv4 addresses.
     fn v4(&self) -> u32 {
-        let before = if self.has_v6 { BEFORE_V4 } else { 0 };
-        (0..before).fold(0, |record, _| {
+        let prefix_bits = if self.has_v6 { BEFORE_V4 } else { 0 };
+        (0..prefix_bits).fold(0, |record, _| {
             if record < self.nodes {
                 self.node(record)[0]
             } else {

@@ -90,12 +90,12 @@ impl Countries {
 
     /// The percentage of known addresses whose country differs between the databases.
     fn changed(&self, current: &Self, sample: impl Iterator<Item = IpAddr>) -> usize {
-        let both = sample.map(|address| (self.of(address), current.of(address)));
-        let known = both.filter(|both| *both != (None, None));
-        let (changed, all) = known.fold((0_usize, 0_usize), |(changed, all), (new, old)| {
-            (changed + usize::from(new != old), all + 1)
+        let pair = sample.map(|address| (self.of(address), current.of(address)));
+        let known = pair.filter(|pair| *pair != (None, None));
+        let (changed, total) = known.fold((0_usize, 0_usize), |(changed, total), (new, old)| {
+            (changed + usize::from(new != old), total + 1)
         });
-        (changed * 100).div_ceil(all.max(1))
+        (changed * 100).div_ceil(total.max(1))
     }
 }
 

@@ -50,71 +50,71 @@ impl Accounts {
         limit: Limit,
         now: Timestamp,
     ) -> bool {
-        let Some(known) = self.table.entry(account) else {
+        let Some(entry) = self.table.entry(account) else {
             return false;
         };
-        if limit.within <= now.since(known.began) {
-            *known = Account {
+        if limit.within <= now.since(entry.began) {
+            *entry = Account {
                 began: now,
                 sources: [0; SOURCES],
                 count: 0,
-                ..*known
+                ..*entry
             };
         }
-        let count = usize::from(known.count);
-        let is_listed = known
+        let count = usize::from(entry.count);
+        let is_listed = entry
             .sources
             .iter()
             .take(count)
             .any(|other| *other == short(source));
-        let Some(slot) = known.sources.get_mut(count) else {
+        let Some(slot) = entry.sources.get_mut(count) else {
             return false;
         };
         if is_listed {
             return false;
         }
         *slot = short(source);
-        known.count += 1;
-        u32::from(known.count) == limit.count.clamp(1, SOURCES as u32)
+        entry.count += 1;
+        u32::from(entry.count) == limit.count.clamp(1, SOURCES as u32)
     }
 
     /// Notes a success. The source no longer counts as an attacker of this account.
     pub(crate) fn succeeded(&mut self, account: u64, source: Subject, now: Timestamp) {
-        let Some(known) = self.table.entry(account) else {
+        let Some(entry) = self.table.entry(account) else {
             return;
         };
-        known.succeeded = now;
-        let mut kept = Account {
+        entry.succeeded = now;
+        let mut updated = Account {
             sources: [0; SOURCES],
             count: 0,
-            ..*known
+            ..*entry
         };
-        let others = known.sources.iter().take(usize::from(known.count));
-        for (slot, other) in kept
+        let others = entry.sources.iter().take(usize::from(entry.count));
+        for (slot, other) in updated
             .sources
             .iter_mut()
             .zip(others.filter(|other| **other != short(source)))
         {
             *slot = *other;
-            kept.count += 1;
+            updated.count += 1;
         }
-        *known = kept;
+        *entry = updated;
     }
 
     /// Whether many sources are rejected with this account.
     pub(crate) fn is_under_attack(&self, account: u64, limit: Limit, now: Timestamp) -> bool {
-        let known = self.table.get(&account);
-        known.is_some_and(|known| {
-            now.since(known.began) < limit.within
-                && limit.count.clamp(1, SOURCES as u32) <= u32::from(known.count)
+        let entry = self.table.get(&account);
+        entry.is_some_and(|entry| {
+            now.since(entry.began) < limit.within
+                && limit.count.clamp(1, SOURCES as u32) <= u32::from(entry.count)
         })
     }
 
     /// Whether any source has recently authenticated with this account.
     pub(crate) fn is_in_use(&self, account: u64, now: Timestamp) -> bool {
-        let known = self.table.get(&account);
-        known.is_some_and(|known| {
-            known.succeeded != Timestamp::ZERO && now.since(known.succeeded) < IN_USE
+        let entry = self.table.get(&account);
+        entry.is_some_and(|entry| {
+            entry.succeeded != Timestamp::ZERO && now.since(entry.succeeded) < IN_USE
         })
     }
 

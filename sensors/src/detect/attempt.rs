@@ -94,14 +94,14 @@ impl Attempt {
     /// either, so nothing that would exempt one of them is kept: a guesser would send its own valid
     /// registration last.
     #[cold]
-    pub(crate) fn beside(self, before: &Self, key: Key) -> Self {
+    pub(crate) fn beside(self, earlier: &Self, key: Key) -> Self {
         let account = key
             .hash(Purpose::Account)
             .long(self.account)
-            .long(before.account)
+            .long(earlier.account)
             .finish();
         Self {
-            credentials: self.credentials.max(before.credentials),
+            credentials: self.credentials.max(earlier.credentials),
             realms: Realms::Many,
             account,
             name: Name {
@@ -371,21 +371,21 @@ mod tests {
             ),
             AuthFailure(Proven, Ambiguity::Call)
         );
-        let with = |realms| judged(Attempt { realms, ..call }, 407);
+        let judged_with = |realms| judged(Attempt { realms, ..call }, 407);
         assert_eq!(
-            with(Realms::of(2)),
+            judged_with(Realms::of(2)),
             AuthFailure(Proven, Ambiguity::OtherRealm)
         );
         assert_eq!(
-            with(Realms::of(2).and(1)),
+            judged_with(Realms::of(2).and(1)),
             AuthFailure(Proven, Ambiguity::None)
         );
         assert_eq!(
-            with(Realms::of(1).and(2).and(1)),
+            judged_with(Realms::of(1).and(2).and(1)),
             AuthFailure(Proven, Ambiguity::None)
         );
         assert_eq!(
-            with(Realms::of(2).and(3).and(4)),
+            judged_with(Realms::of(2).and(3).and(4)),
             AuthFailure(Proven, Ambiguity::None)
         );
         assert_eq!(

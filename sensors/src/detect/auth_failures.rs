@@ -213,25 +213,26 @@ impl Sum {
 
 impl Striker {
     /// Adds a failure and returns it; `None` if it repeats the last one, seen again after address
-    /// translation. At most `room` failures are kept. If `keeps_proven`, unproven ones cannot evict
-    /// proven ones.
+    /// translation. At most `capacity` failures are kept. If `keeps_proven`, unproven ones cannot
+    /// evict proven ones.
     pub(super) fn add(
         &mut self,
         mut auth_failure: AuthFailure,
-        room: usize,
+        capacity: usize,
         keeps_proven: bool,
     ) -> Option<AuthFailure> {
-        let is_seen = |known: &&mut AuthFailure| {
-            known.message == auth_failure.message && known.account != auth_failure.account
+        let is_translated_copy = |other: &&mut AuthFailure| {
+            other.message == auth_failure.message && other.account != auth_failure.account
         };
-        if let Some(known) = self
+        if let Some(other) = self
             .auth_failures
             .iter_mut()
             .rev()
             .take(FEW_AUTH_FAILURES)
-            .find(is_seen)
+            .find(is_translated_copy)
         {
-            known.message = !known.message;
+            // Inverts the hash, so that each failure is matched with only one copy.
+            other.message = !other.message;
             return None;
         }
         while self
@@ -245,11 +246,15 @@ impl Striker {
             self.valid_nonces = 0;
         }
         self.run = self.run.saturating_add(1);
-        while room <= self.auth_failures.len() {
-            let is_spare =
-                |known: &AuthFailure| !keeps_proven || known.strength != Strength::Proven;
-            self.auth_failures
-                .remove(self.auth_failures.iter().position(is_spare).unwrap_or(0))?;
+        while capacity <= self.auth_failures.len() {
+            let is_evictable =
+                |other: &AuthFailure| !keeps_proven || other.strength != Strength::Proven;
+            self.auth_failures.remove(
+                self.auth_failures
+                    .iter()
+                    .position(is_evictable)
+                    .unwrap_or(0),
+            )?;
         }
         if self.auth_failures.len() == self.auth_failures.capacity() {
             // Double the capacity, up to the maximum.
@@ -257,7 +262,7 @@ impl Striker {
                 self.auth_failures
                     .len()
                     .max(FEW_AUTH_FAILURES)
-                    .min(room - self.auth_failures.len()),
+                    .min(capacity - self.auth_failures.len()),
             );
         }
         // A phone with an old nonce, behind a proxy with its own realm, is rejected once for each.
@@ -270,7 +275,7 @@ impl Striker {
         let earlier = self
             .auth_failures
             .iter()
-            .filter(|known| step(known) == step(&auth_failure))
+            .filter(|other| step(other) == step(&auth_failure))
             .count();
         auth_failure.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
         if self.may_be_barred(&auth_failure) {
@@ -282,21 +287,21 @@ impl Striker {
             // An account that gets its entry late must not look as if it had just begun to fail.
             // New accounts are exempt at a phone's port, so there a different spelling does not
             // count as new either.
-            let is_same = |known: &&AuthFailure| {
-                known.account == auth_failure.account
+            let is_same = |other: &&AuthFailure| {
+                other.account == auth_failure.account
                     || (auth_failure.is_at_phone
-                        && known.name == auth_failure.name
-                        && known.port != auth_failure.port)
+                        && other.name == auth_failure.name
+                        && other.port != auth_failure.port)
             };
-            for known in self.auth_failures.iter().filter(is_same) {
-                tracked.follow(known);
+            for other in self.auth_failures.iter().filter(is_same) {
+                tracked.follow(other);
             }
         }
         tracked.add(
             auth_failure,
             self.auth_failures
                 .iter()
-                .filter(|known| known.account == auth_failure.account)
+                .filter(|other| other.account == auth_failure.account)
                 .count()
                 + 1,
         );
@@ -318,7 +323,7 @@ impl Striker {
             && self
                 .auth_failures
                 .iter()
-                .all(|known| known.account == auth_failure.account)
+                .all(|other| other.account == auth_failure.account)
     }
 
     /// The start and the length of the current run: failures that follow each other within a
@@ -342,37 +347,39 @@ impl Striker {
     /// that of the further accounts.
     fn index_for(&mut self, auth_failure: AuthFailure) -> Option<usize> {
         let account = Some(auth_failure.account);
-        let named = self
+        let with_account = self
             .by_account
             .iter()
             .enumerate()
             .filter(|(_, tracked)| tracked.account.is_some());
-        if named.clone().count() < MAX_TRACKED_ACCOUNTS
-            || named.clone().any(|(_, tracked)| tracked.account == account)
+        if with_account.clone().count() < MAX_TRACKED_ACCOUNTS
+            || with_account
+                .clone()
+                .any(|(_, tracked)| tracked.account == account)
         {
             return Some(self.enter(AccountFailures::new(account, auth_failure)));
         }
-        let yields = |tracked: &AccountFailures| {
+        let is_evictable = |tracked: &AccountFailures| {
             !tracked.is_within(Span::Hour, auth_failure.at)
                 || (auth_failure.is_at_phone && !tracked.is_at_phone)
         };
-        let Some((index, _)) = named
-            .filter(|(_, tracked)| yields(tracked))
+        let Some((index, _)) = with_account
+            .filter(|(_, tracked)| is_evictable(tracked))
             .min_by_key(|(_, tracked)| tracked.last)
         else {
             return Some(self.enter(AccountFailures::new(None, auth_failure)));
         };
-        let gone = self.by_account.swap_remove(index);
+        let evicted = self.by_account.swap_remove(index);
         let others = self.enter(AccountFailures {
-            port: gone.port,
+            port: evicted.port,
             ..AccountFailures::new(None, auth_failure)
         });
         let others = self.by_account.get_mut(others)?;
-        if others.port != gone.port {
+        if others.port != evicted.port {
             others.port = None;
         }
         others.count(
-            [Span::Hour, Span::Day].map(|span| gone.sum(span, auth_failure.at)),
+            [Span::Hour, Span::Day].map(|span| evicted.sum(span, auth_failure.at)),
             auth_failure.at,
         );
         Some(self.enter(AccountFailures::new(account, auth_failure)))
@@ -497,11 +504,11 @@ impl Striker {
                 port.is_none_or(|port| auth_failure.port == port) && counts(auth_failure)
             });
         }
-        let there = self
+        let at_port = self
             .by_account
             .iter()
             .filter(|tracked| port.is_none_or(|port| tracked.port == NonZeroU16::new(port)));
-        there
+        at_port
             .filter(|tracked| tracked.pace <= pace)
             .fold(Sum::default(), |sum, tracked| {
                 sum.and(tracked.sum(span, now))
@@ -665,6 +672,7 @@ impl Gaps {
         let sum = u128::from(self.sum);
         let squares = u128::from(self.squares);
         let square = sum * sum;
+        // Compares the squares, in integers: 0.35 * 0.35 = 1,225 / 10,000.
         sum > 0 && (count * squares).saturating_sub(square) * 10_000 < square * 1_225
     }
 }

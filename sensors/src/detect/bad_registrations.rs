@@ -129,33 +129,33 @@ impl BadRegistrations {
             minute: self.own_limit.unwrap_or(self.limits.minute),
             ..self.limits
         };
-        let room = limits
+        let capacity = limits
             .minute
             .saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(TOGETHER));
-        let striker = if facts.is_known {
+        let failing_source = if facts.is_known {
             &mut self.known_at(ends, facts)?.striker
         } else {
             self.unknown_source(source, auth_failure.strength)?
         };
-        let added = striker.add(auth_failure, room as usize, facts.is_known);
+        let added = failing_source.add(auth_failure, capacity as usize, facts.is_known);
         let auth_failure = added.unwrap_or(auth_failure);
         let is_new = added.is_some();
-        striker.note_host(source);
+        failing_source.note_host(source);
         if is_new && facts.may_have_valid_nonce {
-            striker.note_valid_nonce();
+            failing_source.note_valid_nonce();
         }
         let budget_check = BudgetCheck {
-            striker,
+            striker: failing_source,
             auth_failure,
             limits,
             facts,
         };
         let triggered = budget_check.weigh(&is_on);
-        let pace = striker.pace(auth_failure.account);
-        let recent = facts.is_known.then(|| striker.sum_of(|_| true));
+        let pace = failing_source.pace(auth_failure.account);
+        let recent = facts.is_known.then(|| failing_source.sum_of(|_| true));
         let closes_stale_ports = !facts.is_known
             && triggered.is_some_and(|triggered| matches!(triggered.scope, Scope::AddressPort(_)));
-        let others = striker.recent().filter(|other| {
+        let others = failing_source.recent().filter(|other| {
             closes_stale_ports && other.port != auth_failure.port && !other.may_pass()
         });
         let mut outcome = Outcome {
@@ -166,11 +166,11 @@ impl BadRegistrations {
             may_be_forged: recent
                 .is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
-            failures: striker.sum(ALL, Span::Day, auth_failure.at).all(),
-            are_first: striker
+            failures: failing_source.sum(ALL, Span::Day, auth_failure.at).all(),
+            are_first: failing_source
                 .recent()
                 .all(|auth_failure| !auth_failure.is_repeated()),
-            is_near: limits.minute as usize <= 4 * striker.recent().count(),
+            is_near: limits.minute as usize <= 4 * failing_source.recent().count(),
         };
         // The leader's sum and the budgets of networks block whole addresses, so they only get
         // failures that could block the whole address here too.
@@ -234,15 +234,17 @@ impl BadRegistrations {
                         Some((rule, sum.sum(span.length(), now)))
                             .filter(|(_, count)| limit.saturating_mul(factor) <= *count)
                     });
+            // The iterator is consumed to its end, so that every window counts the failure; the
+            // first rule that is triggered wins.
             let (rule, count) = counts.reduce(|first, _| first)?;
             let scope = Scope::Prefix(length);
-            let most = Sanction::Permanent;
+            let max_sanction = Sanction::Permanent;
             Some(Triggered {
                 rule,
                 evidence: Evidence::Proven,
                 count,
                 scope,
-                most,
+                most: max_sanction,
             })
         })
     }
@@ -279,20 +281,24 @@ impl BadRegistrations {
         let mut is_cleared = false;
         let subject = Subject::of(source);
         for table in [&mut self.proven, &mut self.unproven] {
-            let Some(striker) = table.get_mut(&subject) else {
+            let Some(failing_source) = table.get_mut(&subject) else {
                 continue;
             };
-            is_cleared |= striker.clear(account, users, is_registered);
-            if striker.is_empty() {
+            is_cleared |= failing_source.clear(account, users, is_registered);
+            if failing_source.is_empty() {
                 table.remove(&subject);
             }
         }
         for pair in [false, true].map(|is_shared| (subject, Subject::of(victim), is_shared)) {
-            let Some(Known { striker, .. }) = self.known.get_mut(&pair) else {
+            let Some(Known {
+                striker: failing_source,
+                ..
+            }) = self.known.get_mut(&pair)
+            else {
                 continue;
             };
-            is_cleared |= striker.clear(account, users, is_registered);
-            if striker.is_empty() {
+            is_cleared |= failing_source.clear(account, users, is_registered);
+            if failing_source.is_empty() {
                 self.known.remove(&pair);
             }
         }
@@ -360,8 +366,8 @@ impl BadRegistrations {
         if strength != Strength::Proven {
             return self.unproven.entry(subject);
         }
-        let striker = self.unproven.remove(&subject).unwrap_or_default();
-        self.proven.insert(subject, striker);
+        let failing_source = self.unproven.remove(&subject).unwrap_or_default();
+        self.proven.insert(subject, failing_source);
         self.proven.get_mut(&subject)
     }
 
@@ -375,11 +381,11 @@ impl BadRegistrations {
             facts.neighbours.port == Port::Shared,
         );
         if self.known.get(&pair).is_none() {
-            let striker = self.proven.get(&pair.0).cloned().unwrap_or_default();
+            let failing_source = self.proven.get(&pair.0).cloned().unwrap_or_default();
             self.known.insert(
                 pair,
                 Known {
-                    striker,
+                    striker: failing_source,
                     users: Vec::new(),
                 },
             );

@@ -72,21 +72,24 @@ fn verdicts(
     auth_failures: impl IntoIterator<Item = AuthFailure>,
 ) -> Vec<(u32, Triggered)> {
     let mut rule = rule();
-    let mut all = Vec::<(u32, Triggered)>::new();
+    let mut found_verdicts = Vec::<(u32, Triggered)>::new();
     for (auth_failure, number) in auth_failures.into_iter().zip(1..) {
         let outcome = outcome(&mut rule, auth_failure, facts);
         let kind = |triggered: &Triggered| (triggered.scope, triggered.evidence, triggered.most);
         let is_new = |new: &Triggered| {
-            !outcome.waits && all.iter().all(|(_, known)| kind(known) != kind(new))
+            !outcome.waits
+                && found_verdicts
+                    .iter()
+                    .all(|(_, known)| kind(known) != kind(new))
         };
-        all.extend(
+        found_verdicts.extend(
             outcome
                 .triggered
                 .filter(is_new)
                 .map(|triggered| (number, triggered)),
         );
     }
-    all
+    found_verdicts
 }
 
 /// Feeds in failed authentications and returns the scope of each drop; `None` if the attack is only

@@ -161,23 +161,23 @@ impl BudgetCheck<'_> {
 
     fn weigh_unknown_source(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
         let Self {
-            striker,
+            striker: failing_source,
             auth_failure,
             ..
         } = *self;
-        let sum = striker.sum(ALL, span, auth_failure.at);
-        let names = self.limits.accounts_of_hour();
-        let limit = if span == Span::Hour && names <= striker.names() {
-            names
+        let sum = failing_source.sum(ALL, span, auth_failure.at);
+        let max_accounts = self.limits.accounts_of_hour();
+        let limit = if span == Span::Hour && max_accounts <= failing_source.names() {
+            max_accounts
         } else {
             limit
         };
         let evidence = evidence(sum, limit)?;
         let count = sum.all();
         let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE);
-        let (scope, most) = match self.are_stale_devices(span) {
+        let (scope, max_sanction) = match self.are_stale_devices(span) {
             true if auth_failure.may_pass() => return None,
-            true if striker
+            true if failing_source
                 .by_account(span, auth_failure.at)
                 .all(|tracked| tracked.port.is_some()) =>
             {
@@ -186,21 +186,21 @@ impl BudgetCheck<'_> {
             // Devices that use a new connection for each try have no port to close, and the address
             // may be that of an office whose phones have yet to register.
             true if is_lenient => return None,
-            true => (striker.whole(), Sanction::SoftBlock),
+            true => (failing_source.whole(), Sanction::SoftBlock),
             false
                 if span == Span::Minute
                     && (auth_failure.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) =>
             {
-                (striker.whole(), Sanction::SoftBlock)
+                (failing_source.whole(), Sanction::SoftBlock)
             }
-            false => (striker.whole(), Sanction::Permanent),
+            false => (failing_source.whole(), Sanction::Permanent),
         };
         Some(Triggered {
             rule,
             evidence,
             count,
             scope,
-            most,
+            most: max_sanction,
         })
     }
 
@@ -225,19 +225,19 @@ impl BudgetCheck<'_> {
             return None;
         }
         let scope = self.striker.whole();
-        let most = Sanction::Permanent;
+        let max_sanction = Sanction::Permanent;
         Some(Triggered {
             rule: Rule::AccountUnderAttack,
             evidence,
             count: sum.all(),
             scope,
-            most,
+            most: max_sanction,
         })
     }
 
     fn weigh_known(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
         let Self {
-            striker,
+            striker: failing_source,
             auth_failure,
             facts,
             ..
@@ -247,21 +247,25 @@ impl BudgetCheck<'_> {
         } = facts.neighbours;
         let is_minute = span == Span::Minute;
         // Stale devices count for the shared budget of a minute, and at ports where nothing works.
-        let all = striker.sum(
+        let source_sum = failing_source.sum(
             (None, if is_minute { Pace::Steady } else { Pace::Slow }),
             span,
             auth_failure.at,
         );
         let is_idle = port == Port::Idle && (is_minute || !is_unsure);
-        let counted = if is_idle {
+        let counted_pace = if is_idle {
             Pace::Steady
         } else {
             Pace::Guessing
         };
-        let of_port = striker.sum((Some(auth_failure.port), counted), span, auth_failure.at);
+        let port_sum = failing_source.sum(
+            (Some(auth_failure.port), counted_pace),
+            span,
+            auth_failure.at,
+        );
         let budget = self.shared_budget(limit);
-        let pace = striker.pace(auth_failure.account);
-        let new_accounts = striker
+        let pace = failing_source.pace(auth_failure.account);
+        let new_accounts = failing_source
             .by_account(Span::Minute, auth_failure.at)
             .filter(|tracked| tracked.pace != Pace::Steady);
         let is_crowded = || {
@@ -272,37 +276,37 @@ impl BudgetCheck<'_> {
         };
         let is_guess = pace == Pace::Guessing
             || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
-        let is_used_up = is_guess && budget <= all.proven();
-        let is_port_due = limit <= of_port.proven();
-        let proven = |sum: Sum, scope, most| Triggered {
+        let is_used_up = is_guess && budget <= source_sum.proven();
+        let is_port_due = limit <= port_sum.proven();
+        let proven = |sum: Sum, scope, max_sanction| Triggered {
             rule,
             evidence: Evidence::Proven,
             count: sum.proven(),
             scope,
-            most,
+            most: max_sanction,
         };
         if auth_failure.strength != Strength::Proven || !(is_used_up || is_port_due) {
             // Proven and unproven guesses share the budget, or mixing them would double it.
             let report = Triggered {
                 evidence: Evidence::Unproven,
-                count: all.all(),
-                ..proven(all, Scope::Address, Sanction::Observe)
+                count: source_sum.all(),
+                ..proven(source_sum, Scope::Address, Sanction::Observe)
             };
-            return (is_guess && budget <= all.all()).then_some(report);
+            return (is_guess && budget <= source_sum.all()).then_some(report);
         }
         let sum = if is_port_due && !is_used_up {
-            of_port
+            port_sum
         } else {
-            all
+            source_sum
         };
         Some(match port {
             Port::Shared => proven(sum, Scope::Address, Sanction::Observe),
             Port::Trunk if !is_used_up => proven(sum, Scope::Address, Sanction::Observe),
             Port::Idle if is_used_up && is_minute && !is_unsure => {
-                proven(all, striker.whole(), Sanction::Permanent)
+                proven(source_sum, failing_source.whole(), Sanction::Permanent)
             }
             Port::Idle if is_unsure && !is_port_due => {
-                proven(all, Scope::Address, Sanction::Observe)
+                proven(source_sum, Scope::Address, Sanction::Observe)
             }
             Port::Idle | Port::Phone | Port::Trunk => proven(
                 sum,

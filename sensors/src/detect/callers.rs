@@ -130,6 +130,7 @@ impl Callers {
 }
 
 impl Caller {
+    /// Whether the caller should be reported as a trunk now. If so, the next report is scheduled.
     fn is_due(&mut self, now: Timestamp) -> bool {
         let is_due = self.calls >= CALLS && self.due_at <= now;
         if is_due {

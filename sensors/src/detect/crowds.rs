@@ -104,13 +104,13 @@ impl BudgetCheck<'_> {
     /// guesser could delay it for ever by trying a new account each time.
     fn keeps_longer_budgets(&self) -> bool {
         let Self {
-            striker,
+            striker: failing_source,
             auth_failure,
             limits,
             facts,
         } = *self;
-        let keeps = |(span, limit): (Span, u32)| {
-            let sum = |of| striker.sum(of, span, auth_failure.at);
+        let is_within_budget = |(span, limit): (Span, u32)| {
+            let sum = |selection| failing_source.sum(selection, span, auth_failure.at);
             let doubled = limit.saturating_mul(LENIENCE);
             if facts.is_known {
                 sum((Some(auth_failure.port), Pace::Guessing)).proven() < doubled
@@ -120,10 +120,10 @@ impl BudgetCheck<'_> {
             }
         };
         let has_few_accounts = facts.is_known
-            || striker.names() < (limits.accounts_of_hour() * LENIENCE).min(NAMES as u32);
+            || failing_source.names() < (limits.accounts_of_hour() * LENIENCE).min(NAMES as u32);
         has_few_accounts
             && [(Span::Hour, limits.hour), (Span::Day, limits.day)]
                 .into_iter()
-                .all(keeps)
+                .all(is_within_budget)
     }
 }

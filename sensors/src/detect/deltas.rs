@@ -48,12 +48,12 @@ impl Deltas {
     }
 
     pub(crate) fn push(&mut self, rejection: Rejection, victim: IpAddr, at: Timestamp) {
-        let room = if rejection.strength == Strength::Proven {
+        let capacity = if rejection.strength == Strength::Proven {
             CAPACITY
         } else {
             CAPACITY / 2
         };
-        if self.waiting.len() < room {
+        if self.waiting.len() < capacity {
             self.waiting.push_back(Waiting {
                 at,
                 victim,
@@ -75,14 +75,14 @@ impl Deltas {
 
     /// The failed authentications that have waited long enough, each with its victim.
     pub(crate) fn drain(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
-        let ripe = self
+        let due = self
             .waiting
             .partition_point(|waiting| now.since(waiting.at) >= GRACE);
-        let ripe = self
+        let due = self
             .waiting
-            .drain(..ripe)
+            .drain(..due)
             .filter(|waiting| !waiting.is_cleared);
-        ripe.map(|waiting| (waiting.rejection, waiting.victim))
+        due.map(|waiting| (waiting.rejection, waiting.victim))
             .collect()
     }
 

@@ -74,12 +74,12 @@ impl DnsFlood {
         let Some(network) = self.networks.entry(network_of(client)) else {
             return Flow::Usual;
         };
-        let counted = if is_answer {
+        let counter = if is_answer {
             &mut network.answered
         } else {
             &mut network.asked
         };
-        counted.add(1, COMPARED, now);
+        counter.add(1, COMPARED, now);
         let meter = if is_answer {
             &mut network.answers
         } else {

@@ -116,12 +116,12 @@ mod tests {
     fn few_unknown_sources_are_taken_for_known() {
         let mut doorkeeper = Doorkeeper::new(Key::new([1; 16]));
         let at = Timestamp::from_seconds(1_000);
-        let wrong = (0..1_000_000)
+        let false_positives = (0..1_000_000)
             .filter(|number| doorkeeper.knows(subject(*number), at))
             .count();
         assert!(
-            wrong < 1_000_000 / 200,
-            "{wrong}: not even a full generation may err so often"
+            false_positives < 1_000_000 / 200,
+            "{false_positives}: not even a full generation may err so often"
         );
     }
 }

@@ -31,15 +31,16 @@ fn is_sipvicious(tag: &[u8]) -> bool {
     if !ends_with_digit || !tag.len().is_multiple_of(2) || tag.len() < 8 {
         return false;
     }
+    // The number of text bytes before the separator, and of digits after it.
     let mut parts = (0_usize, 0_usize);
-    let mut is_behind = false;
+    let mut is_after_separator = false;
     for pair in tag.chunks_exact(2) {
         let [high, low] = pair else { return false };
         let (Some(high), Some(low)) = (hex(*high), hex(*low)) else {
             return false;
         };
-        match (high << 4 | low, is_behind) {
-            (1, false) => is_behind = true,
+        match (high << 4 | low, is_after_separator) {
+            (1, false) => is_after_separator = true,
             (b' '..=b'~', false) => parts.0 += 1,
             (b'0'..=b'9', true) => parts.1 += 1,
             _ => return false,

@@ -72,13 +72,13 @@ pub(crate) fn leaves(frame: &Frame<'_>, guests: &[[u8; 6]]) -> bool {
     } else {
         rest
     };
-    let hops = match rest {
+    let hop_limit = match rest {
         [0x08, 0, packet @ ..] => packet.get(8),
         [0x86, 0xdd, packet @ ..] => packet.get(7),
         _ => None,
     };
     frame.link == LinkType::Ethernet
-        && matches!(hops, Some(64 | 128 | 255))
+        && matches!(hop_limit, Some(64 | 128 | 255))
         && is_guest(from)
         && !is_guest(to)
 }

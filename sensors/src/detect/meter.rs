@@ -70,8 +70,8 @@ impl Sliding {
             return u32::from(rotated.newer);
         }
         let length = window.as_nanos().max(1);
-        let into = u128::from(now.nanos()) % length;
-        let older = u128::from(rotated.older) * (length - into) / length;
+        let elapsed_in_bucket = u128::from(now.nanos()) % length;
+        let older = u128::from(rotated.older) * (length - elapsed_in_bucket) / length;
         u32::from(rotated.newer) + u32::try_from(older).unwrap_or(u32::MAX)
     }
 

@@ -157,9 +157,10 @@ impl Phone {
 
     /// Whether these credentials are this phone's.
     fn has_login(&self, name: Name) -> bool {
-        let is_told = self.kind == Kind::Restored
+        let is_restored_user = self.kind == Kind::Restored
             && (name.user, name.owner) == (self.name.user, self.name.user);
-        name.login != 0 && (is_told || (name.user, name.login) == (self.name.user, self.name.login))
+        name.login != 0
+            && (is_restored_user || (name.user, name.login) == (self.name.user, self.name.login))
     }
 
     /// Notes a refused registration. Returns whether it is the first after `since`.
@@ -190,39 +191,39 @@ impl Office {
     /// Notes a success. Returns whether the phone is new.
     pub(super) fn add_phone(&mut self, socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
         if let Ok(index) = self.index(socket, name.user)
-            && let Some(known) = self.phones.get_mut(index)
+            && let Some(phone) = self.phones.get_mut(index)
         {
             if kind != Kind::Restored {
-                known.name.login = name.login;
-                known.kind = kind;
+                phone.name.login = name.login;
+                phone.kind = kind;
             }
-            known.ended_at = 0;
-            if let Some(failures) = &mut known.failures {
+            phone.ended_at = 0;
+            if let Some(failures) = &mut phone.failures {
                 failures.first = Tries::default();
             }
-            return now.saturating_sub(std::mem::replace(&mut known.at, now)) >= LASTS;
+            return now.saturating_sub(std::mem::replace(&mut phone.at, now)) >= LASTS;
         }
-        let is_twin = |known: &Phone| known.socket() == socket && known.name.owner == name.owner;
+        let is_twin = |phone: &Phone| phone.socket() == socket && phone.name.owner == name.owner;
         if kind == Kind::Restored && self.phones.iter().any(is_twin) {
             return false;
         }
-        let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
-        for failures in of_login.flat_map(|known| &mut known.failures) {
+        let with_same_login = self.phones.iter_mut().filter(|phone| phone.has_login(name));
+        for failures in with_same_login.flat_map(|phone| &mut phone.failures) {
             failures.returns.succeed(socket);
         }
-        self.phones.retain(|known| {
-            known.is_kept(now) && !(known.kind == Kind::Restored && is_twin(known))
+        self.phones.retain(|phone| {
+            phone.is_kept(now) && !(phone.kind == Kind::Restored && is_twin(phone))
         });
         let of_account = || {
             self.phones
                 .iter()
                 .enumerate()
-                .filter(|(_, known)| known.has_account(name))
+                .filter(|(_, phone)| phone.has_account(name))
         };
         let mut failures = None;
         if of_account().count() >= PORTS_OF_ACCOUNT {
             // An app that connects again and again must not push out the desk phone.
-            let oldest = of_account().min_by_key(|(_, known)| (known.kind != kind, known.at));
+            let oldest = of_account().min_by_key(|(_, phone)| (phone.kind != kind, phone.at));
             let replaced = oldest
                 .map(|(index, _)| index)
                 .map(|index| self.phones.remove(index));
@@ -258,17 +259,17 @@ impl Office {
 
     /// The phones and trunks that work at a socket, each with its index.
     fn at(&self, socket: Socket, now: u32) -> impl Iterator<Item = (usize, &Phone)> + Clone {
-        let first = self.phones.partition_point(|known| known.socket() < socket);
-        let there = self.phones.iter().enumerate().skip(first);
-        there
-            .take_while(move |(_, known)| known.socket() == socket)
+        let first = self.phones.partition_point(|phone| phone.socket() < socket);
+        let at_socket = self.phones.iter().enumerate().skip(first);
+        at_socket
+            .take_while(move |(_, phone)| phone.socket() == socket)
             .filter(move |(_, phone)| phone.works(now))
     }
 
     pub(super) fn port(&self, socket: Socket, now: u32) -> Port {
-        let there = self.at(socket, now).map(|(_, known)| known);
-        match count_accounts(there.clone(), 2) {
-            0 if there.count() == 0 => Port::Idle,
+        let at_socket = self.at(socket, now).map(|(_, known)| known);
+        match count_accounts(at_socket.clone(), 2) {
+            0 if at_socket.count() == 0 => Port::Idle,
             0 => Port::Trunk,
             1 => Port::Phone,
             _ => Port::Shared,
@@ -285,14 +286,14 @@ impl Office {
 
     /// The sockets that work, without repeats.
     pub(super) fn sockets(&self, now: u32) -> Vec<Socket> {
-        let mut all = Vec::from_iter(
+        let mut sockets = Vec::from_iter(
             self.phones
                 .iter()
                 .filter(|phone| phone.works(now))
                 .map(Phone::socket),
         );
-        all.dedup();
-        all
+        sockets.dedup();
+        sockets
     }
 
     /// The phone at this socket that owns these credentials.
@@ -311,12 +312,12 @@ impl Office {
     /// Notes that the connection from this socket has ended.
     pub(super) fn hang_up(&mut self, socket: Socket, now: u32) {
         let first = self.phones.partition_point(|known| known.socket() < socket);
-        let there = self
+        let at_socket = self
             .phones
             .iter_mut()
             .skip(first)
             .take_while(|known| known.socket() == socket);
-        for phone in there.filter(|phone| phone.kind != Kind::Datagram && phone.ended_at == 0) {
+        for phone in at_socket.filter(|phone| phone.kind != Kind::Datagram && phone.ended_at == 0) {
             phone.ended_at = now;
         }
     }
@@ -367,11 +368,11 @@ impl Office {
         }
         let has_line = |known: &&mut Phone| known.has_account(name) && line_of(known).is_some();
         if is_new && let Some(holder) = self.phones.iter_mut().find(has_line) {
-            let held = holder
+            let holder_failures = holder
                 .failures
                 .as_mut()
                 .filter(|failures| failures.is_inherited && failures.second_account == account)?;
-            tries = std::mem::take(&mut held.second);
+            tries = std::mem::take(&mut holder_failures.second);
         }
         let failures = self.phones.get_mut(index)?.failures.get_or_insert_default();
         if is_new {
@@ -434,9 +435,9 @@ impl Office {
     }
 }
 
-/// The different accounts of these phones, up to `most`. Credentials for several users may be those
-/// of any account, so they add none.
-fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
+/// The different accounts of these phones, up to `limit`. Credentials for several users may be
+/// those of any account, so they add none.
+fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, limit: u8) -> u8 {
     let mut names = [Name::default(); KnownSource::MAX_ACCOUNTS as usize];
     let mut count = 0;
     let mut has_any = false;
@@ -451,7 +452,7 @@ fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
             *slot = phone.name;
             count += 1;
         }
-        if most <= count {
+        if limit <= count {
             break;
         }
     }

@@ -82,22 +82,22 @@ impl OneWay {
         nonce: u64,
         now: Timestamp,
     ) -> Sent {
-        let Some(known) = self.accounts.entry((Subject::of(source), account)) else {
+        let Some(entry) = self.accounts.entry((Subject::of(source), account)) else {
             return Sent::Once;
         };
-        let is_in_row = known.at != Timestamp::ZERO && now.since(known.at) < IN_A_ROW;
-        let is_other = known.nonce != nonce;
-        let row = if is_in_row {
-            known.row.saturating_add(1)
+        let is_in_row = entry.at != Timestamp::ZERO && now.since(entry.at) < IN_A_ROW;
+        let is_new_nonce = entry.nonce != nonce;
+        let consecutive = if is_in_row {
+            entry.row.saturating_add(1)
         } else {
             1
         };
-        *known = Account {
+        *entry = Account {
             nonce,
             at: now,
-            row,
+            row: consecutive,
         };
-        match (row > HONEST_ROW, is_other) {
+        match (consecutive > HONEST_ROW, is_new_nonce) {
             (false, _) => Sent::Once,
             (true, false) => Sent::Again,
             (true, true) => Sent::Rejected,
@@ -126,22 +126,22 @@ impl OneWay {
     }
 
     fn challenged(&mut self, source: IpAddr, call: u64, cseq: u32, now: Timestamp) -> Inferred {
-        let Some(known) = self.calls.entry((source, call)) else {
+        let Some(entry) = self.calls.entry((source, call)) else {
             return Inferred::Nothing;
         };
-        if now.since(known.at) > REPEAT {
-            *known = Call::default();
+        if now.since(entry.at) > REPEAT {
+            *entry = Call::default();
         }
-        let is_later = known.challenged != 0 && known.challenged < cseq;
-        known.at = now;
-        known.challenged = cseq;
-        known.finals = known.finals.saturating_add(1);
+        let is_later = entry.challenged != 0 && entry.challenged < cseq;
+        entry.at = now;
+        entry.challenged = cseq;
+        entry.finals = entry.finals.saturating_add(1);
         if is_later {
             // The next challenge is the plain one of a new attempt.
-            known.challenged = 0;
+            entry.challenged = 0;
             return Inferred::Rejected;
         }
-        if known.finals > FINALS {
+        if entry.finals > FINALS {
             Inferred::Rejected
         } else {
             Inferred::Nothing

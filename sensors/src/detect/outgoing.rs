@@ -168,8 +168,8 @@ impl Outgoing {
             ..
         } = request;
         let pair = (path.source, path.victim);
-        if let Some(asking) = self.destinations.get_mut(&pair).and_then(Option::take)
-            && let Some(count) = self.counts.get_mut(&(asking, OutgoingAttack::Scan))
+        if let Some(pending_sender) = self.destinations.get_mut(&pair).and_then(Option::take)
+            && let Some(count) = self.counts.get_mut(&(pending_sender, OutgoingAttack::Scan))
         {
             count.sum.take_back(1);
         }
@@ -191,8 +191,8 @@ impl Outgoing {
             (is_new_user, OutgoingAttack::Enumeration),
         ]
         .into_iter()
-        .find_map(|(counts, offence)| {
-            (counts && self.add(sender, offence, now)).then_some((request, offence))
+        .find_map(|(applies, offence)| {
+            (applies && self.add(sender, offence, now)).then_some((request, offence))
         })
     }
 

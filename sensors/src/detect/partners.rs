@@ -78,16 +78,16 @@ impl Partners {
 
     /// Notes a request of a system to this address, outside a dialog, by the hash of its branch.
     pub(crate) fn asked(&mut self, system: IpAddr, address: IpAddr, branch: u32, now: Timestamp) {
-        let Some(asked) = self
+        let Some(requests) = self
             .asked
             .entry((Subject::of_system(system, self.key), Subject::of(address)))
         else {
             return;
         };
-        let [first, second, third, _] = asked.branches;
-        asked.at = now;
+        let [first, second, third, _] = requests.branches;
+        requests.at = now;
         if first != branch {
-            asked.branches = [branch, first, second, third];
+            requests.branches = [branch, first, second, third];
         }
     }
 
@@ -101,8 +101,9 @@ impl Partners {
         now: Timestamp,
     ) -> bool {
         let pair = (Subject::of_system(system, self.key), Subject::of(address));
-        let is_answer =
-            |asked: &Asked| now.since(asked.at) < ANSWER && asked.branches.contains(&branch);
+        let is_answer = |requests: &Asked| {
+            now.since(requests.at) < ANSWER && requests.branches.contains(&branch)
+        };
         if !self.asked.get(&pair).is_some_and(is_answer) {
             return false;
         }

@@ -183,19 +183,19 @@ impl Number {
     /// prefix.
     fn is_usual(&self) -> bool {
         let digits = self.digits.get(..self.length).unwrap_or_default();
-        let exits = [&b"+"[..], b"00", b"011", b"0"];
-        let rest = exits
+        let exit_codes = [&b"+"[..], b"00", b"011", b"0"];
+        let rest = exit_codes
             .into_iter()
             .find_map(|exit| digits.strip_prefix(exit))
             .unwrap_or(digits);
-        let has_exit_behind = matches!(
+        let has_exit_code_after_digit = matches!(
             digits,
             [b'1'..=b'9', b'0', b'0', ..] | [b'1'..=b'9', b'0', b'1', b'1', ..]
         );
         rest.len() <= 13
             && rest.first() != Some(&b'0')
             && rest.iter().all(u8::is_ascii_digit)
-            && !has_exit_behind
+            && !has_exit_code_after_digit
     }
 
     /// Prefix and suffix, if the number is long enough for both.
@@ -392,16 +392,16 @@ mod tests {
 
     #[test]
     fn foreign_numbers_differ_from_extensions_and_names() {
-        for far in [
+        for foreign in [
             "+442039967796",
             "00442039967796",
             "9011442039967796",
             "000442039967796",
             "+44(20)3996-7796",
         ] {
-            assert!(is_foreign(far.as_bytes()), "{far}");
+            assert!(is_foreign(foreign.as_bytes()), "{foreign}");
         }
-        for near in [
+        for local in [
             "1001",
             "alice",
             "2039967796",
@@ -410,7 +410,7 @@ mod tests {
             "sip-trunk-0044",
             "1234567890123",
         ] {
-            assert!(!is_foreign(near.as_bytes()), "{near}");
+            assert!(!is_foreign(local.as_bytes()), "{local}");
         }
     }
 }

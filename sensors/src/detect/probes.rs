@@ -47,19 +47,25 @@ impl Probes {
         self.count = self.count.saturating_add(1);
     }
 
-    /// Judges the requests. Of the last `asked` addresses, `silent` have never responded.
-    pub(super) fn judge(&self, asked: usize, silent: usize, are_options: bool) -> Monitoring {
+    /// Judges the requests. Of the last `probed_count` addresses, `silent_count` have never
+    /// responded.
+    pub(super) fn judge(
+        &self,
+        probed_count: usize,
+        silent_count: usize,
+        are_options: bool,
+    ) -> Monitoring {
         let count = u32::from(self.count);
-        let lasts = self.last.saturating_sub(self.first);
+        let span_seconds = self.last.saturating_sub(self.first);
         let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();
-        let is_unsuccessful =
-            asked < 2 * silent && if is_slow { SILENT.1 } else { SILENT.0 } <= silent;
-        if count == 0 || lasts + AT_ONCE < count || is_unsuccessful {
+        let is_unsuccessful = probed_count < 2 * silent_count
+            && if is_slow { SILENT.1 } else { SILENT.0 } <= silent_count;
+        if count == 0 || span_seconds + AT_ONCE < count || is_unsuccessful {
             Monitoring::No
         } else if 2 * addresses <= count {
             Monitoring::Yes
-        } else if addresses >= MANY || lasts >= COMES_BACK {
+        } else if addresses >= MANY || span_seconds >= COMES_BACK {
             Monitoring::No
         } else if is_slow && are_options {
             Monitoring::Yes
@@ -76,7 +82,7 @@ impl Probes {
     /// Whether the requests have come regularly for ten minutes, as the checks of a trunk do.
     pub(super) fn are_steady(&self) -> bool {
         let count = u32::from(self.count);
-        let lasts = self.last.saturating_sub(self.first);
-        lasts >= COMES_BACK && (lasts / STEADY_GAP..=lasts).contains(&count)
+        let span_seconds = self.last.saturating_sub(self.first);
+        span_seconds >= COMES_BACK && (span_seconds / STEADY_GAP..=span_seconds).contains(&count)
     }
 }

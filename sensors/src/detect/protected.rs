@@ -172,14 +172,14 @@ impl Protected {
         if let Some(system) = self.systems.get_mut(&pair.1) {
             system.refused = 0;
         }
-        let last = (attempt.account ^ socket.0 ^ socket.0 >> 32) as u32
+        let phone_hash = (attempt.account ^ socket.0 ^ socket.0 >> 32) as u32
             ^ u32::from(socket.1)
             ^ u32::from(attempt.name.login) << 16;
-        if let Some(known) = self.table.get_mut(&pair)
-            && known.last == last
-            && now.saturating_sub(known.looked_up_at) < HOUR
+        if let Some(successes) = self.table.get_mut(&pair)
+            && successes.last == phone_hash
+            && now.saturating_sub(successes.looked_up_at) < HOUR
         {
-            known.at = now;
+            successes.at = now;
             return false;
         }
         let kind = if attempt.is_proven {
@@ -188,30 +188,31 @@ impl Protected {
             Kind::Datagram
         };
         let is_new = self.add_phone((source, victim), socket, attempt.name, kind, now);
-        let Some(known) = self.table.get_mut(&pair) else {
+        let Some(successes) = self.table.get_mut(&pair) else {
             return true;
         };
         let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
-        known.at = now;
-        known.last = last;
-        known.looked_up_at = if is_proven { now } else { NEVER };
-        known.unsure_until = known.unsure_until.min(now + HOUR);
-        let is_shared = is_new && known.office.port(socket, now) == Port::Shared;
-        let is_first_shared = is_shared && std::mem::replace(&mut known.shared_port, socket.1) == 0;
-        let is_due = now.saturating_sub(known.recorded_at) >= RECORD_EVERY;
+        successes.at = now;
+        successes.last = phone_hash;
+        successes.looked_up_at = if is_proven { now } else { NEVER };
+        successes.unsure_until = successes.unsure_until.min(now + HOUR);
+        let is_shared = is_new && successes.office.port(socket, now) == Port::Shared;
+        let is_first_shared =
+            is_shared && std::mem::replace(&mut successes.shared_port, socket.1) == 0;
+        let is_due = now.saturating_sub(successes.recorded_at) >= RECORD_EVERY;
         if (is_new || is_due) && is_proven && self.unrecorded.len() < MAX_UNREPORTED {
-            let accounts = known.office.accounts(now);
+            let accounts = successes.office.accounts(now);
             if is_due
-                || known.recorded < accounts
-                || (is_first_shared && known.recorded == accounts)
+                || successes.recorded < accounts
+                || (is_first_shared && successes.recorded == accounts)
             {
-                known.recorded = accounts;
-                known.recorded_at = now;
+                successes.recorded = accounts;
+                successes.recorded_at = now;
                 self.unrecorded.push((source, victim));
             }
         }
-        if now.saturating_sub(known.reported_at) >= HOUR {
-            known.reported_at = if self.unreported.len() < MAX_UNREPORTED {
+        if now.saturating_sub(successes.reported_at) >= HOUR {
+            successes.reported_at = if self.unreported.len() < MAX_UNREPORTED {
                 now
             } else {
                 NEVER
@@ -264,30 +265,30 @@ impl Protected {
     #[cold]
     fn evict(&mut self, now: u32) {
         let is_full = self.held + MIN_SLOTS > MAX_PHONES;
-        let mut shares = BTreeMap::<Subject, (usize, usize)>::new();
+        let mut usage_by_system = BTreeMap::<Subject, (usize, usize)>::new();
         for pair in Vec::from_iter(self.table.keys()) {
-            let Some(known) = self.table.get_mut(&pair) else {
+            let Some(successes) = self.table.get_mut(&pair) else {
                 continue;
             };
-            known.office.forget_old(now);
-            let share = shares.entry(pair.1).or_default();
-            let phones = known.office.len();
-            if phones == 0 && !known.has(now) {
+            successes.office.forget_old(now);
+            let usage = usage_by_system.entry(pair.1).or_default();
+            let phones = successes.office.len();
+            if phones == 0 && !successes.has(now) {
                 self.table.remove(&pair);
             } else {
-                *share = (share.0 + phones.max(MIN_SLOTS), share.1 + phones);
+                *usage = (usage.0 + phones.max(MIN_SLOTS), usage.1 + phones);
             }
         }
-        for (system, (_, phones)) in &shares {
+        for (system, (_, phones)) in &usage_by_system {
             if let Some(system) = self.systems.get_mut(system) {
                 system.phones = *phones;
             }
         }
-        self.held = shares.values().map(|(slots, _)| slots).sum();
+        self.held = usage_by_system.values().map(|(slots, _)| slots).sum();
         self.counted_at = now;
-        let largest = shares
+        let largest = usage_by_system
             .into_iter()
-            .max_by_key(|(_, share)| *share)
+            .max_by_key(|(_, usage)| *usage)
             .map(|(system, _)| system);
         let pairs = Vec::from_iter(
             self.table
@@ -301,7 +302,7 @@ impl Protected {
             self.held -= self
                 .table
                 .remove(&pair)
-                .map_or(0, |known| known.office.len().max(MIN_SLOTS));
+                .map_or(0, |successes| successes.office.len().max(MIN_SLOTS));
             self.removed += 1;
             if let Some(system) = self.systems.get_mut(&pair.1) {
                 self.crowded = system.address;
@@ -318,11 +319,11 @@ impl Protected {
 
     fn note_networks(&mut self, source: IpAddr, until: u32) {
         for length in Subject::lengths(source) {
-            let held = self
+            let known_until = self
                 .networks
                 .entry((Subject::around(source, *length), *length));
-            if let Some(held) = held {
-                *held = until.max(*held);
+            if let Some(known_until) = known_until {
+                *known_until = until.max(*known_until);
             }
         }
     }
@@ -375,23 +376,23 @@ impl Protected {
             Kind::Restored,
             seconds(now),
         );
-        if let Some(known) = self.table.get_mut(&self.pair(source, system)) {
-            known.has_restored_phones = true;
+        if let Some(successes) = self.table.get_mut(&self.pair(source, system)) {
+            successes.has_restored_phones = true;
         }
     }
 
     /// Notes that the source forwards the connections of others.
     pub(crate) fn mark_as_balancer(&mut self, path: Path) {
-        if let Some(known) = self.table.get_mut(&self.pair(path.source, path.victim)) {
-            known.is_balancer = true;
+        if let Some(successes) = self.table.get_mut(&self.pair(path.source, path.victim)) {
+            successes.is_balancer = true;
         }
     }
 
     /// Notes that the source has ended its connection from this port.
     #[inline(never)]
     pub(crate) fn hang_up(&mut self, path: Path, port: u16, now: Timestamp) {
-        if let Some(known) = self.table.get_mut(&self.pair(path.source, path.victim)) {
-            known
+        if let Some(successes) = self.table.get_mut(&self.pair(path.source, path.victim)) {
+            successes
                 .office
                 .hang_up(socket(path.source, port), seconds(now));
         }
@@ -400,9 +401,13 @@ impl Protected {
     /// Records that a phone's credentials were refused at another port. Returns whether the refusal
     /// is exempt; see [`Office::spares_return`].
     pub(crate) fn spares_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
-        let known = self.table.get_mut(&self.pair(path.source, path.victim));
-        let refused = socket(path.source, attempt.source_port);
-        known.is_some_and(|known| known.office.spares_return(refused, attempt.name, now))
+        let successes = self.table.get_mut(&self.pair(path.source, path.victim));
+        let refused_socket = socket(path.source, attempt.source_port);
+        successes.is_some_and(|successes| {
+            successes
+                .office
+                .spares_return(refused_socket, attempt.name, now)
+        })
     }
 
     /// Whether a phone or a trunk has been seen to work at a system.
@@ -428,7 +433,12 @@ impl Protected {
     }
 
     /// Restores a known source that another sensor saw, or this one before a restart.
-    pub(crate) fn restore(&mut self, known_source: &KnownSource, lasts: Duration, now: Timestamp) {
+    pub(crate) fn restore(
+        &mut self,
+        known_source: &KnownSource,
+        valid_for: Duration,
+        now: Timestamp,
+    ) {
         let KnownSource {
             source,
             system,
@@ -436,7 +446,7 @@ impl Protected {
             shared_port,
             is_trunk,
         } = *known_source;
-        let until = now.after(lasts);
+        let until = now.after(valid_for);
         let now = seconds(now);
         if is_trunk {
             self.callers.restore(source, system, until);
@@ -447,21 +457,21 @@ impl Protected {
         if accounts == 0 {
             return;
         }
-        let Some(known) = self.enter((source, system), now) else {
+        let Some(successes) = self.enter((source, system), now) else {
             return;
         };
-        if known.office.accounts(now) < accounts {
-            known.unsure_until = UNTIL_FIRST_SEEN;
-            known.has_restored_phones = false;
+        if successes.office.accounts(now) < accounts {
+            successes.unsure_until = UNTIL_FIRST_SEEN;
+            successes.has_restored_phones = false;
         }
-        if known.restored(now) <= accounts {
-            known.restored = accounts;
-            known.restored_until = seconds(until);
-            known.recorded = accounts;
-            known.recorded_at = seconds(until.before(KnownSource::LASTS));
+        if successes.restored(now) <= accounts {
+            successes.restored = accounts;
+            successes.restored_until = seconds(until);
+            successes.recorded = accounts;
+            successes.recorded_at = seconds(until.before(KnownSource::LASTS));
         }
-        if known.shared_port == 0 {
-            known.shared_port = shared_port.unwrap_or_default();
+        if successes.shared_port == 0 {
+            successes.shared_port = shared_port.unwrap_or_default();
         }
     }
 
@@ -483,24 +493,26 @@ impl Protected {
             .systems
             .get(&pair.1)
             .is_some_and(|system| now < system.unsure_until);
-        let Some(known) = self.table.get(&pair) else {
+        let Some(successes) = self.table.get(&pair) else {
             return Neighbours {
                 is_unsure: is_crowded,
                 ..Neighbours::default()
             };
         };
-        let listed = known.office.accounts(now);
-        let restored = known.restored(now);
-        let may_lack = !known.has_restored_phones
-            && (listed < restored || restored == KnownSource::MAX_ACCOUNTS);
-        let is_unsure = may_lack && now < known.unsure_until;
-        let accounts = listed.max(restored);
-        let is_shared =
-            accounts > 1 && (known.is_balancer || (listed < restored && known.shared_port == port));
+        let listed_accounts = successes.office.accounts(now);
+        let restored_accounts = successes.restored(now);
+        let may_lack_phones = !successes.has_restored_phones
+            && (listed_accounts < restored_accounts
+                || restored_accounts == KnownSource::MAX_ACCOUNTS);
+        let is_unsure = may_lack_phones && now < successes.unsure_until;
+        let accounts = listed_accounts.max(restored_accounts);
+        let is_shared = accounts > 1
+            && (successes.is_balancer
+                || (listed_accounts < restored_accounts && successes.shared_port == port));
         let port = if is_shared {
             Port::Shared
         } else {
-            known.office.port(socket(path.source, port), now)
+            successes.office.port(socket(path.source, port), now)
         };
         Neighbours {
             port,
@@ -520,8 +532,8 @@ impl Protected {
     pub(crate) fn works(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let pair = self.pair(path.source, path.victim);
         let socket = socket(path.source, attempt.source_port);
-        self.table.get_mut(&pair).is_some_and(|known| {
-            known
+        self.table.get_mut(&pair).is_some_and(|successes| {
+            successes
                 .office
                 .phone_at(socket, attempt.name, seconds(now))
                 .is_some()
@@ -543,12 +555,14 @@ impl Protected {
         let Some(system) = self.systems.get_mut(&pair.1) else {
             return (ambiguity == Ambiguity::Unsaid).then_some(Exemption::NotThePassword);
         };
-        let mut known = self.table.get_mut(&pair);
+        let mut successes = self.table.get_mut(&pair);
         let is_refusal =
             attempt.kind == AttackKind::Register && attempt.credentials != CredentialState::Unknown;
-        let phone = known
-            .as_mut()
-            .and_then(|known| known.office.phone_at(socket, attempt.name, seconds(now)));
+        let phone = successes.as_mut().and_then(|successes| {
+            successes
+                .office
+                .phone_at(socket, attempt.name, seconds(now))
+        });
         if is_refusal && let Some(phone) = phone {
             system.refuses_since = if system.refused == 0 {
                 now
@@ -558,18 +572,20 @@ impl Protected {
             system.refused += usize::from(phone.refused(system.refuses_since, now));
         }
         let mut has_worked = || {
-            known
+            successes
                 .as_mut()
-                .is_some_and(|known| known.office.with_login(attempt.name).is_some())
+                .is_some_and(|successes| successes.office.with_login(attempt.name).is_some())
         };
         if system.is_faulty() && (ambiguity == Ambiguity::Unsaid || has_worked()) {
             return Some(Exemption::NotThePassword);
         }
-        let known = known?;
-        known.looked_up_at = NEVER;
-        known.unsure_until = known.unsure_until.min(seconds(now) + HOUR);
+        let successes = successes?;
+        successes.looked_up_at = NEVER;
+        successes.unsure_until = successes.unsure_until.min(seconds(now) + HOUR);
         let is_steady = match (
-            known.office.phone_at(socket, attempt.name, seconds(now)),
+            successes
+                .office
+                .phone_at(socket, attempt.name, seconds(now)),
             port,
         ) {
             (Some(_), Port::Shared) if ambiguity != Ambiguity::None => {
@@ -580,12 +596,12 @@ impl Protected {
             (Some(phone), _) => phone.failed(now),
             // After a power cut, an office's phones come from new ports and may overload their
             // system.
-            (None, Port::Idle) if ambiguity == Ambiguity::Unsaid => known
+            (None, Port::Idle) if ambiguity == Ambiguity::Unsaid => successes
                 .office
                 .with_login(attempt.name)?
                 .failed(now)
                 .map(|_| false),
-            (None, _) => known
+            (None, _) => successes
                 .office
                 .second_line(socket, attempt.account as u32, now),
         };
@@ -595,9 +611,9 @@ impl Protected {
     /// The source's working phones at the victim; `None` if there are too many for a block to spare
     /// them.
     pub(crate) fn spared(&self, path: Path, now: Timestamp) -> Option<Vec<SocketAddr>> {
-        let known = self.table.get(&self.pair(path.source, path.victim));
-        let sockets = known
-            .map(|known| known.office.sockets(seconds(now)))
+        let successes = self.table.get(&self.pair(path.source, path.victim));
+        let sockets = successes
+            .map(|successes| successes.office.sockets(seconds(now)))
             .unwrap_or_default();
         (sockets.len() < PhonesSpared::MAX_PHONES - TRUNK_PORTS)
             .then(|| addresses(path.source, sockets))
@@ -606,9 +622,9 @@ impl Protected {
     /// Records that a phone's port was closed. Returns further ports to close; see
     /// [`Office::close_phone`].
     pub(crate) fn close_phone(&mut self, path: Path, port: u16, now: Timestamp) -> Vec<SocketAddr> {
-        let known = self.table.get_mut(&self.pair(path.source, path.victim));
-        let others = known.map(|known| {
-            known
+        let successes = self.table.get_mut(&self.pair(path.source, path.victim));
+        let others = successes.map(|successes| {
+            successes
                 .office
                 .close_phone(socket(path.source, port), seconds(now))
         });
@@ -617,9 +633,9 @@ impl Protected {
 
     /// Notes a closed port. Returns whether closing single ports no longer stops this source.
     pub(crate) fn close(&mut self, path: Path, port: u16, now: Timestamp) -> bool {
-        let known = self.enter((path.source, path.victim), seconds(now));
-        known.is_some_and(|known| {
-            known
+        let successes = self.enter((path.source, path.victim), seconds(now));
+        successes.is_some_and(|successes| {
+            successes
                 .office
                 .close(socket(path.source, port), SPARE_PORTS, seconds(now))
         })
@@ -637,13 +653,13 @@ impl Protected {
         pairs.sort_unstable();
         pairs.dedup();
         let known_source = |(source, system)| {
-            let known = self
+            let successes = self
                 .table
                 .get(&self.pair(source, system))
-                .filter(|known| known.has(seconds(now)));
-            let accounts = known.map_or(0, |known| known.office.accounts(seconds(now)));
-            let shared_port = known
-                .map(|known| known.shared_port)
+                .filter(|successes| successes.has(seconds(now)));
+            let accounts = successes.map_or(0, |successes| successes.office.accounts(seconds(now)));
+            let shared_port = successes
+                .map(|successes| successes.shared_port)
                 .filter(|port| *port != 0 && accounts > 1);
             KnownSource {
                 source,
@@ -660,7 +676,7 @@ impl Protected {
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         self.table
             .get(&self.pair(source, victim))
-            .is_some_and(|known| known.has(seconds(now)))
+            .is_some_and(|successes| successes.has(seconds(now)))
     }
 
     /// Whether the source succeeded at the victim, or is a trunk whose calls it answers.

@@ -148,8 +148,8 @@ impl Reports {
         evidence: Evidence,
         now: Timestamp,
     ) -> bool {
-        let known = self.known(subject, scope, rule);
-        known.is_none_or(|known| known.should_report(evidence, now))
+        let last_report = self.known(subject, scope, rule);
+        last_report.is_none_or(|last_report| last_report.should_report(evidence, now))
     }
 
     /// Notes a verdict. Returns its duration in seconds, or `None` if it is not to be reported.
@@ -163,8 +163,8 @@ impl Reports {
         now: Timestamp,
     ) -> Option<u64> {
         let topic = (subject, scope.number(), Topic::Verdict(rule));
-        let known = self.known(subject, scope, rule).copied();
-        if known.is_some_and(|known| !known.should_report(evidence, now)) {
+        let last_report = self.known(subject, scope, rule).copied();
+        if last_report.is_some_and(|last_report| !last_report.should_report(evidence, now)) {
             return None;
         }
         let is_unproven = evidence == Evidence::Unproven;
@@ -173,7 +173,9 @@ impl Reports {
             return None;
         }
         let window = now.nanos() / u64::try_from(WINDOW.as_nanos()).unwrap_or(u64::MAX);
-        let windows = known.map_or(1, |known| known.windows + u32::from(known.window != window));
+        let windows = last_report.map_or(1, |last_report| {
+            last_report.windows + u32::from(last_report.window != window)
+        });
         let seconds = if is_unproven {
             grown(seconds, windows)
         } else {
@@ -195,13 +197,13 @@ impl Reports {
 
     /// The last verdict, unless the source was unblocked since.
     fn known(&self, subject: Subject, scope: VerdictScope, rule: Rule) -> Option<&Reported> {
-        let known = self
+        let last_report = self
             .table
             .get(&(subject, scope.number(), Topic::Verdict(rule)))?;
         let released = self.released.get(&subject);
         released
-            .is_none_or(|released| *released < known.at)
-            .then_some(known)
+            .is_none_or(|released| *released < last_report.at)
+            .then_some(last_report)
     }
 
     /// Records a note. Returns whether to report it.
@@ -244,8 +246,8 @@ impl Reports {
 
 impl Reported {
     fn should_report(&self, evidence: Evidence, now: Timestamp) -> bool {
-        let lasts = self.until.since(self.at);
-        self.evidence < evidence || self.until <= now || lasts / 2 <= now.since(self.at)
+        let duration = self.until.since(self.at);
+        self.evidence < evidence || self.until <= now || duration / 2 <= now.since(self.at)
     }
 }
 

@@ -64,13 +64,13 @@ impl Returns {
         self.spared = self.used(seconds(now));
         self.from_socket = self.from_socket.min(self.spared);
         let gap = now.since(std::mem::replace(&mut self.last, now));
-        let longest = if self.has_come_back {
+        let window_seconds = if self.has_come_back {
             CONTACT_EXPIRY
         } else {
             COMES_BACK
         };
         let has_left =
-            ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < longest);
+            ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < window_seconds);
         if has_left && gap >= EAGER_GAP {
             self.has_come_back = true;
         } else if gap < RETRY_GAP {

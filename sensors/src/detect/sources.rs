@@ -576,6 +576,7 @@ impl Source {
         now: Timestamp,
     ) -> Option<Amount> {
         let now = seconds(now);
+        // The number of unsuccessful users, and how many of them are proven.
         let mut amount = (0_u32, 0_u32);
         for user in self.users.iter().filter(|user| user.victim == victim as u8) {
             let age = now.saturating_sub(user.at);
@@ -605,12 +606,12 @@ impl Source {
                 | Step::Refused => false,
             });
         }
-        let more = if is_unseen {
+        let extra_allowance = if is_unseen {
             limit.count
         } else {
             limit.count.min(u32::from(self.found))
         };
-        let limit = limit.count.saturating_add(more);
+        let limit = limit.count.saturating_add(extra_allowance);
         // The source's entry holds no more users than this.
         let limit = limit.clamp(1, USERS as u32);
         (limit <= amount.0).then_some(Amount {
@@ -624,7 +625,7 @@ impl Source {
     /// that checks its phones requests another user at each.
     pub(crate) fn unsuccessful_victims(&self, limits: &Limits, now: Timestamp) -> Option<u32> {
         let now = seconds(now);
-        let among = |limit: Limit| {
+        let count_within = |limit: Limit| {
             let within = |victim: &&Victim| {
                 let age = u64::from(now.saturating_sub(victim.last));
                 let is_late = u64::from(now.saturating_sub(victim.first)) >= GRACE.as_secs();
@@ -634,12 +635,15 @@ impl Source {
                     && age < limit.within.as_secs()
             };
             let unsuccessful = || self.victims.iter().filter(within);
-            let alike = |victim: &Victim| {
+            let count_with_same_user = |victim: &Victim| {
                 unsuccessful()
                     .filter(|other| other.user == victim.user)
                     .count()
             };
-            let count = unsuccessful().map(alike).max().unwrap_or_default();
+            let count = unsuccessful()
+                .map(count_with_same_user)
+                .max()
+                .unwrap_or_default();
             let count = u32::try_from(count).unwrap_or(u32::MAX);
             (limit.count.max(1) <= count).then_some(count)
         };
@@ -647,7 +651,7 @@ impl Source {
         if is_known {
             None
         } else {
-            among(limits.victims).or_else(|| among(limits.victims_slow))
+            count_within(limits.victims).or_else(|| count_within(limits.victims_slow))
         }
     }
 
@@ -736,37 +740,37 @@ impl Source {
             .find(|user| user.step != Step::None && user.name == name)
     }
 
-    fn note_user(&mut self, asked: User, limit: Limit) {
-        if let Some(known) = self.user(asked.name) {
-            let is_old = limit.within.as_secs() <= u64::from(asked.at.saturating_sub(known.at));
+    fn note_user(&mut self, requested: User, limit: Limit) {
+        if let Some(known) = self.user(requested.name) {
+            let is_old = limit.within.as_secs() <= u64::from(requested.at.saturating_sub(known.at));
             // For a repeated request, the time of the first one counts.
             if is_old {
-                *known = asked;
-            } else if known.step < asked.step {
-                known.step = asked.step;
+                *known = requested;
+            } else if known.step < requested.step {
+                known.step = requested.step;
             }
             return;
         }
-        let Some(chosen) = self.slot_for(&asked, limit) else {
+        let Some(chosen) = self.slot_for(&requested, limit) else {
             return;
         };
         self.next_user = u8::try_from(chosen.saturating_add(1) % USERS).unwrap_or_default();
-        if let Some(index) = self.users.get_mut(chosen) {
-            self.open_users += u8::from(index.step == Step::None);
-            *index = asked;
+        if let Some(slot) = self.users.get_mut(chosen) {
+            self.open_users += u8::from(slot.step == Step::None);
+            *slot = requested;
         }
     }
 
     /// The entry for one more user: a free one, or the oldest of those with the lowest weight.
     /// Challenges count only after the grace time, so they are kept. Otherwise a fast source would
     /// evict each one before it counts.
-    fn slot_for(&self, asked: &User, limit: Limit) -> Option<usize> {
+    fn slot_for(&self, requested: &User, limit: Limit) -> Option<usize> {
         if self.open_users == 0 {
             // Reuse the first entry, since it is in the cache.
             return Some(0);
         }
         let weight = |user: &User| {
-            let is_over = limit.within.as_secs() <= u64::from(asked.at.saturating_sub(user.at));
+            let is_over = limit.within.as_secs() <= u64::from(requested.at.saturating_sub(user.at));
             if is_over {
                 Step::None.weight()
             } else {
@@ -783,32 +787,33 @@ impl Source {
             return Some(next);
         }
         let turns = (next..next.saturating_add(USERS)).map(|turn| turn % USERS);
-        let (index, held) = turns
+        let (index, slot_weight) = turns
             .filter_map(|index| Some((index, weight(self.users.get(index)?))))
-            .min_by_key(|(_, held)| *held)?;
+            .min_by_key(|(_, slot_weight)| *slot_weight)?;
         // Requests without a response count only after the grace time, so they must not evict each
         // other.
-        let weight = asked.step.weight();
-        (held < weight || (held == weight && asked.step != Step::AskedUnseen)).then_some(index)
+        let weight = requested.step.weight();
+        (slot_weight < weight || (slot_weight == weight && requested.step != Step::AskedUnseen))
+            .then_some(index)
     }
 
     fn note_victim(&mut self, name: u32, user: u32, is_heard: bool, limits: &Limits, now: u32) {
-        let oldest = limits.victims_slow.within.as_secs();
+        let max_age = limits.victims_slow.within.as_secs();
         if let Some(known) = self.victims.iter_mut().find(|victim| victim.name == name) {
             known.last = now;
             return;
         }
-        let index = self.victims.iter_mut().min_by_key(|victim| {
-            let is_old = oldest <= u64::from(now.saturating_sub(victim.last));
+        let slot = self.victims.iter_mut().min_by_key(|victim| {
+            let is_old = max_age <= u64::from(now.saturating_sub(victim.last));
             (
                 victim.name != 0 && !is_old,
                 victim.has_relationship,
                 victim.last,
             )
         });
-        if let Some(index) = index {
-            self.open_victims += u8::from(index.name == 0 || index.has_relationship);
-            *index = Victim {
+        if let Some(slot) = slot {
+            self.open_victims += u8::from(slot.name == 0 || slot.has_relationship);
+            *slot = Victim {
                 name,
                 first: now,
                 last: now,

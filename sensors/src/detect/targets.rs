@@ -144,9 +144,9 @@ impl Targets {
             };
         }
         network.hosts.add(hash);
-        let hosts = network.hosts.count();
-        if hosts >= HOSTS {
-            target.raised(hosts, hour)
+        let failing_hosts = network.hosts.count();
+        if failing_hosts >= HOSTS {
+            target.raised(failing_hosts, hour)
         } else {
             Level::Usual
         }
@@ -162,22 +162,22 @@ impl Targets {
     ) -> Option<u32> {
         let target = self.systems.entry(Subject::of(system))?;
         target.new.add(1, limit.within, now);
-        let new = target.new.sum(limit.within, now);
-        if new < limit.count {
+        let new_sources = target.new.sum(limit.within, now);
+        if new_sources < limit.count {
             return None;
         }
         let proven = target.proven.sum(limit.within, now);
-        let unproven = new.saturating_sub(proven);
+        let unproven = new_sources.saturating_sub(proven);
         // A large system also has some callers that do not answer challenges.
-        if unproven < limit.count || new < proven.saturating_mul(PROVEN_PART) {
+        if unproven < limit.count || new_sources < proven.saturating_mul(PROVEN_PART) {
             return None;
         }
-        let is_news = target.flooded_until <= now;
+        let has_just_begun = target.flooded_until <= now;
         target.flooded_until = now.after(FLOOD_LASTS);
         if self.flooded.len() < MAX_FLOODED && !self.flooded.contains(&system) {
             self.flooded.push(system);
         }
-        is_news.then_some(unproven)
+        has_just_begun.then_some(unproven)
     }
 
     /// Notes that the address of a new source is proven.
@@ -215,28 +215,28 @@ impl Target {
     }
 
     /// Updates the baseline `usual` with the last hour, and with the quiet hours after it.
-    fn learn(&mut self, passed: u64) {
-        let seen = self.unknown_sources.count() * 8;
+    fn learn(&mut self, elapsed_hours: u64) {
+        let seen_eighths = self.unknown_sources.count() * 8;
         // The first hour sets the usual number, up to a maximum because it may be the hour of an
         // attack.
         self.usual = if std::mem::replace(&mut self.is_known, true) {
-            (self.usual * 7 + seen) / 8
+            (self.usual * 7 + seen_eighths) / 8
         } else {
-            seen.min(FIRST_HOUR * 8)
+            seen_eighths.min(FIRST_HOUR * 8)
         };
-        for _ in 1..passed.min(64) {
+        for _ in 1..elapsed_hours.min(64) {
             self.usual = self.usual * 7 / 8;
         }
     }
 
     /// Starts another hour.
     fn rotate(&mut self, hour: u64) {
-        let passed = hour.saturating_sub(self.hour);
-        if passed == 0 {
+        let elapsed_hours = hour.saturating_sub(self.hour);
+        if elapsed_hours == 0 {
             return;
         }
         if self.hour != 0 {
-            self.learn(passed);
+            self.learn(elapsed_hours);
         }
         self.hour = hour;
         self.unknown_sources = Distinct::default();

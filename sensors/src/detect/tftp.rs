@@ -125,10 +125,10 @@ impl TftpRule {
             None if is_boot_configuration(request.name) => hash.bytes(BOOT_CONFIGURATIONS),
             None => hash.bytes(request.name),
         };
-        let known = self.sources.entry(Subject::of(source))?;
+        let counters = self.sources.entry(Subject::of(source))?;
         let name = (hash.finish() as u32).max(1);
-        let is_fresh = known.note(name, now);
-        known.follow(Transfer {
+        let is_fresh = counters.note(name, now);
+        counters.follow(Transfer {
             port,
             is_phone: mac.is_some(),
             is_answered: false,
@@ -138,11 +138,11 @@ impl TftpRule {
         });
         // A starting phone requests many files of its own. Only files of many phones lead to a
         // block.
-        let is_of_few = !is_fresh || known.fresh.take(limits.tftp, now);
-        let proven = known.proven.sum(limits.tftp_proven.within, now);
-        if is_of_few && known.all.take(limits.tftp_all, now) {
+        let is_within_name_limit = !is_fresh || counters.fresh.take(limits.tftp, now);
+        let proven = counters.proven.sum(limits.tftp_proven.within, now);
+        if is_within_name_limit && counters.all.take(limits.tftp_all, now) {
             None
-        } else if !is_of_few && limits.tftp_proven.count.max(1) <= proven {
+        } else if !is_within_name_limit && limits.tftp_proven.count.max(1) <= proven {
             Some(TftpFinding::Proven { count: proven })
         } else {
             Some(TftpFinding::TooMany)
@@ -168,56 +168,61 @@ impl TftpRule {
             .number(u32::from(server.1))
             .finish();
         let server = (server as u32).max(1);
-        let known = self.sources.get_mut(&Subject::of(source))?;
-        let slot = known.transfers.iter_mut().find(|transfer| {
+        let counters = self.sources.get_mut(&Subject::of(source))?;
+        let transfer_slot = counters.transfers.iter_mut().find(|transfer| {
             transfer.port == port
                 && transfer.at != Timestamp::ZERO
                 && now.since(transfer.at) < KNOWN
         })?;
         if !is_from_source {
-            slot.server = server;
+            transfer_slot.server = server;
         }
-        let name = known.names.iter_mut().find(|name| name.hash == slot.name);
+        let name = counters
+            .names
+            .iter_mut()
+            .find(|name| name.hash == transfer_slot.name);
         match (tftp::parse(payload).ok()?, is_from_source) {
             // The phone exists. Many phones that start at once behind one address are not
             // harvesting files.
-            (Packet::Data { .. }, false) if slot.is_phone => {
-                known.is_phone = true;
+            (Packet::Data { .. }, false) if transfer_slot.is_phone => {
+                counters.is_phone = true;
                 let name = name?;
                 if std::mem::replace(&mut name.is_missing, false) {
-                    known.phones_unsuccessful.take_back(1);
+                    counters.phones_unsuccessful.take_back(1);
                 }
                 if !std::mem::replace(&mut name.is_common, true) {
-                    known.fresh.give_back(limits.tftp);
+                    counters.fresh.give_back(limits.tftp);
                     for _ in 0..FILES_OF_A_PHONE {
-                        known.all.give_back(limits.tftp_all);
+                        counters.all.give_back(limits.tftp_all);
                     }
                 }
                 None
             }
             (Packet::Data { .. }, false) => {
-                let is_news = name
-                    .is_some_and(|name| !std::mem::replace(&mut name.is_common, known.is_phone));
-                if known.is_phone && is_news {
-                    known.fresh.give_back(limits.tftp);
+                let is_new = name
+                    .is_some_and(|name| !std::mem::replace(&mut name.is_common, counters.is_phone));
+                if counters.is_phone && is_new {
+                    counters.fresh.give_back(limits.tftp);
                 }
                 None
             }
-            (Packet::Error { code: 1 }, false) if slot.is_phone && !slot.is_answered => {
-                slot.is_answered = true;
-                let is_news = |name: &mut Name| {
+            (Packet::Error { code: 1 }, false)
+                if transfer_slot.is_phone && !transfer_slot.is_answered =>
+            {
+                transfer_slot.is_answered = true;
+                let is_new = |name: &mut Name| {
                     !name.is_common && !std::mem::replace(&mut name.is_missing, true)
                 };
-                if !name.is_some_and(is_news) {
+                if !name.is_some_and(is_new) {
                     return None;
                 }
-                known
+                counters
                     .phones_unsuccessful
                     .add(1, limits.tftp_phones.within, now);
-                let phones = known
+                let phones = counters
                     .phones_unsuccessful
                     .sum(limits.tftp_phones.within, now);
-                let has_received = known.received > 0;
+                let has_received = counters.received > 0;
                 if limits.tftp_proven.count.max(1) <= phones && has_received {
                     return Some(TftpFinding::Proven { count: phones });
                 }
@@ -225,13 +230,15 @@ impl TftpRule {
                     .then_some(TftpFinding::Unsuccessful { phones })
             }
             (Packet::Acknowledgement { .. }, true)
-                if !slot.is_answered && slot.server == server =>
+                if !transfer_slot.is_answered && transfer_slot.server == server =>
             {
-                slot.is_answered = true;
-                let is_news = |name: &mut Name| !std::mem::replace(&mut name.is_received, true);
-                known.received = known.received.saturating_add(1);
-                if !slot.is_phone && name.is_some_and(|name| !name.is_common && is_news(name)) {
-                    known.proven.add(1, limits.tftp_proven.within, now);
+                transfer_slot.is_answered = true;
+                let is_new = |name: &mut Name| !std::mem::replace(&mut name.is_received, true);
+                counters.received = counters.received.saturating_add(1);
+                if !transfer_slot.is_phone
+                    && name.is_some_and(|name| !name.is_common && is_new(name))
+                {
+                    counters.proven.add(1, limits.tftp_proven.within, now);
                 }
                 None
             }

@@ -72,11 +72,11 @@ impl UserAgents {
             .copied()
             .chain(blocked.iter().map(Text::as_bytes))
         {
-            if let Some(seconds) = name
+            if let Some(second_bytes) = name
                 .first()
                 .and_then(|byte| self.starts.get_mut(usize::from(*byte)))
             {
-                *seconds |= second_of(name);
+                *second_bytes |= second_of(name);
             }
         }
         self.blocked = blocked;
@@ -87,10 +87,10 @@ impl UserAgents {
     pub(crate) fn find<'a>(&self, agents: impl Iterator<Item = &'a [u8]>) -> Option<Claim<'a>> {
         let mut known = None;
         for agent in agents {
-            let seconds = agent
+            let second_bytes = agent
                 .first()
                 .and_then(|byte| self.starts.get(usize::from(*byte)));
-            if seconds.is_none_or(|seconds| seconds & second_of(agent) == 0) {
+            if second_bytes.is_none_or(|second_bytes| second_bytes & second_of(agent) == 0) {
                 continue;
             }
             if self

@@ -99,9 +99,9 @@ impl Visibility {
         let is_silent = known.answered != Timestamp::ZERO
             && known.unanswered >= ALARMING
             && now.since(known.silent_since) >= ANSWER;
-        let is_news = is_silent && !known.is_reported;
+        let is_first_report = is_silent && !known.is_reported;
         known.is_reported |= is_silent;
-        is_news
+        is_first_report
     }
 
     /// Notes a response of the victim from this port to a source.
@@ -218,8 +218,8 @@ impl Visibility {
     #[inline(never)]
     fn search(&self, victim: IpAddr) -> Option<&Victim> {
         self.rivals(victim)
-            .map(|(_, held)| held)
-            .find(|held| held.address == victim)
+            .map(|(_, occupant)| occupant)
+            .find(|occupant| occupant.address == victim)
     }
 
     /// The victims in this victim's slots up to the first free one, each with its index.
@@ -246,7 +246,10 @@ impl Visibility {
     /// evicted.
     #[inline(never)]
     fn enter(&mut self, victim: IpAddr) -> Option<usize> {
-        if let Some((index, _)) = self.rivals(victim).find(|(_, held)| held.address == victim) {
+        if let Some((index, _)) = self
+            .rivals(victim)
+            .find(|(_, occupant)| occupant.address == victim)
+        {
             return Some(index);
         }
         if let Some(free) = self
@@ -257,9 +260,9 @@ impl Visibility {
             *self.indexes.get_mut(free)? = u16::try_from(self.victims.len()).ok()?;
             return Some(self.victims.len() - 1);
         }
-        let (index, _) = self
-            .rivals(victim)
-            .min_by_key(|(_, held)| (held.is_system(), held.answered, held.asked))?;
+        let (index, _) = self.rivals(victim).min_by_key(|(_, occupant)| {
+            (occupant.is_system(), occupant.answered, occupant.asked)
+        })?;
         *self.victims.get_mut(index)? = Victim::new(victim);
         Some(index)
     }

@@ -42,15 +42,15 @@ struct Challenges<'a> {
 
 impl<'a> Challenges<'a> {
     fn of(message: &Message<'a>) -> Self {
-        let mut all = Self::default();
-        for (challenge, nonce) in message.all_challenges().zip(0..MAX_CHALLENGES) {
-            all.realm = all.realm.or(Some(challenge.realm));
-            all.is_stale |= challenge.stale;
-            if let Some(slot) = all.nonces.get_mut(nonce) {
+        let mut challenges = Self::default();
+        for (challenge, index) in message.all_challenges().zip(0..MAX_CHALLENGES) {
+            challenges.realm = challenges.realm.or(Some(challenge.realm));
+            challenges.is_stale |= challenge.stale;
+            if let Some(slot) = challenges.nonces.get_mut(index) {
                 *slot = challenge.nonce;
             }
         }
-        all
+        challenges
     }
 }
 
@@ -182,12 +182,12 @@ impl Engine {
         for nonce in challenges.nonces.iter().filter(|nonce| !nonce.is_empty()) {
             // A guesser may also repeat a nonce that it has received, to make that nonce useless as
             // proof.
-            let follows = proof::nonce_follows(nonce, fields)
+            let is_predictable = proof::nonce_follows(nonce, fields)
                 && self.proofs.proves(
                     self.proofs.repeated(path.source, path.victim, nonce),
                     seen.now,
                 ) == Echo::Nothing;
-            if is_diverted || (follows && is_ours) {
+            if is_diverted || (is_predictable && is_ours) {
                 self.proofs.share(nonce, seen.now);
             }
             self.proofs
@@ -331,11 +331,11 @@ impl Engine {
             seen,
             ..
         } = *captured;
-        let asked = message.to().map(|to| to.user()).unwrap_or_default();
-        let callee = self.callee(captured, asked);
+        let to_user = message.to().map(|to| to.user()).unwrap_or_default();
+        let callee = self.callee(captured, to_user);
         let is_misdialled = kind == AttackKind::Invite
             && matches!(answer.status, 404 | 484 | 604)
-            && self.is_misdialled(captured, asked, callee.user);
+            && self.is_misdialled(captured, to_user, callee.user);
         let limits = &self.prepared.policy.limits;
         // Only the methods without a kind of their own matter below.
         let method = if kind == AttackKind::Other {
@@ -345,7 +345,7 @@ impl Engine {
         };
         // A phone subscribes for its own user. A MESSAGE goes to another one.
         let is_own =
-            || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == asked);
+            || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == to_user);
         let asks_for_somebody = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");
         let is_known = || self.protected.knows(path.source, path.victim, seen.now);
         let is_trunk = || {
@@ -373,7 +373,9 @@ impl Engine {
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
-            _ if is_misdialled => return self.check_prefix_walk(captured, asked, false, findings),
+            _ if is_misdialled => {
+                return self.check_prefix_walk(captured, to_user, false, findings);
+            }
             (403 | 404 | 604, AttackKind::Register)
             | (403 | 404 | 484 | 604, AttackKind::Invite | AttackKind::Options)
                 if kind != AttackKind::Options || !is_own() =>
@@ -408,7 +410,7 @@ impl Engine {
         }
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if kind == AttackKind::Invite {
-            self.check_foreign_call(captured, asked, answer.status, findings);
+            self.check_foreign_call(captured, to_user, answer.status, findings);
         } else if matches!(answer.status, 403 | 404 | 604) {
             self.walk(captured, kind, callee.user, is_own(), findings);
         }
@@ -423,7 +425,7 @@ impl Engine {
     fn is_misdialled(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        asked: &[u8],
+        to_user: &[u8],
         user: u32,
     ) -> bool {
         let CapturedMessage {
@@ -433,13 +435,13 @@ impl Engine {
             ..
         } = *captured;
         let caller = message.from().map(|from| from.user()).unwrap_or_default();
-        is_whole_number(asked)
+        is_whole_number(to_user)
             && (is_whole_number(caller) || caller.eq_ignore_ascii_case(b"anonymous"))
             && !self.protected.knows(path.source, path.victim, seen.now)
             && self.walks.spares_call(
                 (path.source, path.victim),
                 user,
-                country_called(asked),
+                country_called(to_user),
                 seen.now,
             )
     }
@@ -462,8 +464,8 @@ impl Engine {
             if let Some(source) = self.sources.get(path.source) {
                 source.refund_points(ANSWERED_CALL);
             }
-            let asked = message.to().map(|to| to.user()).unwrap_or_default();
-            self.check_foreign_call(captured, asked, status, findings);
+            let to_user = message.to().map(|to| to.user()).unwrap_or_default();
+            self.check_foreign_call(captured, to_user, status, findings);
         }
     }
 
@@ -482,17 +484,17 @@ impl Engine {
             ..
         } = *captured;
         let limits = &self.prepared.policy.limits;
-        let is_heard = self.visibility.seen(path.victim, seen.now).answers;
+        let sees_responses = self.visibility.seen(path.victim, seen.now).answers;
         let Some(source) = self.sources.enter(path.source, seen.now) else {
             return;
         };
         let is_proven = source.note_proof(is_proven, seen.now);
-        let is_within = if is_heard {
+        let is_within_limit = if sees_responses {
             is_within_rate(source, limits, &self.protected, path, seen.now)
         } else {
             source.may_send_unknown(limits.protected_requests, seen.now)
         };
-        if !is_within {
+        if !is_within_limit {
             let detection =
                 Detection::new(Rule::RequestRate, kind, is_proven, limits.requests.burst);
             self.detect_in_message(captured, detection, findings);
@@ -523,10 +525,10 @@ impl Engine {
         if !is_refused {
             let detection =
                 Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
-            let about = (NoteKind::CallFromUnknown, 0);
+            let topic = (NoteKind::CallFromUnknown, 0);
             return self.note(
                 (path, captured.source_port),
-                about,
+                topic,
                 &detection,
                 seen,
                 findings,

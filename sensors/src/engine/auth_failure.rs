@@ -123,11 +123,14 @@ impl Engine {
         }
         let is_certain =
             strength == Strength::Proven && matches!(ambiguity, Ambiguity::None | Ambiguity::Call);
-        let sources = self.prepared.policy.limits.account_sources;
+        let source_limit = self.prepared.policy.limits.account_sources;
         if is_certain
-            && self
-                .accounts
-                .rejected(attempt.account, Subject::of(path.source), sources, seen.now)
+            && self.accounts.rejected(
+                attempt.account,
+                Subject::of(path.source),
+                source_limit,
+                seen.now,
+            )
         {
             let detection = self.detection_of(rejected, Rule::AccountUnderAttack);
             self.note(
@@ -140,7 +143,7 @@ impl Engine {
         }
         facts.is_account_attacked =
             self.accounts
-                .is_under_attack(attempt.account, sources, seen.now);
+                .is_under_attack(attempt.account, source_limit, seen.now);
         let auth_failure =
             self.auth_failure_of(rejected, strength, ambiguity, facts.neighbours.port);
         let policy = &self.prepared.policy;
@@ -221,8 +224,8 @@ impl Engine {
     fn note_stale_device(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
         if rejected.message.is_some() {
             let detection = self.detection_of(rejected, Rule::SlowGuessing);
-            let about = (NoteKind::StaleCredential, rejected.attempt.account);
-            self.note(rejected.flow(), about, &detection, rejected.seen, findings);
+            let topic = (NoteKind::StaleCredential, rejected.attempt.account);
+            self.note(rejected.flow(), topic, &detection, rejected.seen, findings);
         }
     }
 
@@ -242,7 +245,7 @@ impl Engine {
             evidence,
             count,
             mut scope,
-            most,
+            most: max_sanction,
         } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
@@ -258,27 +261,31 @@ impl Engine {
             };
         }
         // Do not build a quotation for each further guess of an attack that is already reported.
-        let is_exempted = most == Sanction::Observe || self.is_exempted(path);
-        let about = VerdictScope::of(
-            self.scope_for(path, scope, most, seen),
+        let is_exempted = max_sanction == Sanction::Observe || self.is_exempted(path);
+        let verdict_scope = VerdictScope::of(
+            self.scope_for(path, scope, max_sanction, seen),
             path.victim,
             is_exempted,
         );
-        let is_news =
-            self.reports
-                .should_report(Subject::of(path.source), about, rule, evidence, seen.now);
-        if !is_news || (is_in_flood && evidence == Evidence::Unproven) {
+        let should_report = self.reports.should_report(
+            Subject::of(path.source),
+            verdict_scope,
+            rule,
+            evidence,
+            seen.now,
+        );
+        if !should_report || (is_in_flood && evidence == Evidence::Unproven) {
             return;
         }
         let mut detection = Detection {
             evidence,
             count,
             scope,
-            most,
+            most: max_sanction,
             is_over_budget: true,
             ..self.detection_of(rejected, rule)
         };
-        if most == Sanction::Observe {
+        if max_sanction == Sanction::Observe {
             let users = self
                 .bad_registrations
                 .note_user((path.source, path.victim), facts, &[]);
@@ -289,17 +296,17 @@ impl Engine {
             return self.await_success(flow, detection, seen, findings);
         }
         let seen = self.stop_waiting(path, rule, seen);
-        let mut others = Vec::from_iter(
+        let mut further_ports = Vec::from_iter(
             outcome
                 .other_ports
                 .iter()
                 .map(|port| SocketAddr::new(path.source, *port)),
         );
         if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(flow.1) {
-            others.extend(self.protected.close_phone(path, flow.1, seen.now));
+            further_ports.extend(self.protected.close_phone(path, flow.1, seen.now));
         }
         self.handle_detection(flow, detection.clone(), seen, findings);
-        for other in others {
+        for other in further_ports {
             let detection = Detection {
                 scope: Scope::AddressPort(other.port()),
                 account: Text::default(),

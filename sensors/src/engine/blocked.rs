@@ -100,13 +100,13 @@ impl BlockedSources {
     }
 
     /// Keeps only the sources that the kernel blocks.
-    pub(super) fn retain(&mut self, is_held: impl Fn(IpAddr) -> bool) {
-        let gone: Vec<IpAddr> = self
+    pub(super) fn retain(&mut self, is_in_kernel: impl Fn(IpAddr) -> bool) {
+        let unblocked: Vec<IpAddr> = self
             .table
             .keys()
-            .filter(|source| !is_held(*source))
+            .filter(|source| !is_in_kernel(*source))
             .collect();
-        for source in gone {
+        for source in unblocked {
             self.unblock(source);
         }
     }

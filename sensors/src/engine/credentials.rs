@@ -34,13 +34,14 @@ impl Engine {
             victim,
             port: _,
         } = self.callee(captured, parties.asked);
-        let is_heard = self.visibility.seen(path.victim, seen.now).answers;
-        let mut previous = 0;
+        let sees_responses = self.visibility.seen(path.victim, seen.now).answers;
+        let mut previous_key = 0;
         if let Some(source) = self.sources.get(path.source) {
-            previous = source.attempt;
+            previous_key = source.attempt;
             // Invented credentials do not count as a relationship. They can be recognised only
             // where responses are seen.
-            let has_relationship = !is_heard || attempt.credentials != CredentialState::Unknown;
+            let has_relationship =
+                !sees_responses || attempt.credentials != CredentialState::Unknown;
             source.note_credentials();
             source.answer_challenge(user, has_relationship.then_some(victim));
             let is_echo = attempt.credentials == CredentialState::Echoed;
@@ -52,7 +53,7 @@ impl Engine {
                 source.refund_points(FOREIGN_CALL);
             }
         }
-        if is_heard && attempt.credentials == CredentialState::Unknown {
+        if sees_responses && attempt.credentials == CredentialState::Unknown {
             let limits = &self.prepared.policy.limits;
             let source = self.sources.enter(path.source, seen.now);
             let needs_check = source.is_some_and(|source| {
@@ -64,13 +65,13 @@ impl Engine {
             }
         }
         let attempt = Attempt {
-            is_watched: is_heard && self.watches(captured, &attempt),
+            is_watched: sees_responses && self.watches(captured, &attempt),
             ..attempt
         };
-        let unanswered = if previous == 0 {
+        let unanswered = if previous_key == 0 {
             None
         } else {
-            self.transactions.unanswered_attempt(previous)
+            self.transactions.unanswered_attempt(previous_key)
         };
         let Some(key) = self.await_response(captured, &attempt, findings) else {
             return;
@@ -83,12 +84,12 @@ impl Engine {
                 captured,
                 &attempt,
                 unanswered,
-                previous,
-                previous == key,
+                previous_key,
+                previous_key == key,
                 findings,
             );
         }
-        if attempt.kind == AttackKind::Register && !is_heard {
+        if attempt.kind == AttackKind::Register && !sees_responses {
             self.request_only(captured, &attempt, findings);
         }
     }
@@ -202,7 +203,7 @@ impl Engine {
             is_proven,
             seen,
         } = *captured;
-        let is_heard = self.visibility.seen(path.victim, seen.now).answers;
+        let sees_responses = self.visibility.seen(path.victim, seen.now).answers;
         let mut credentials = first.map(|(first, _)| *first).unwrap_or_default();
         let first_nonce = first.and_then(|(_, nonce)| nonce);
         let mut state = self.state_of(first_nonce, seen.now);
@@ -243,7 +244,7 @@ impl Engine {
         let mut realms = Realms::of(first_realm);
         let mut is_reused = credentials.nc.is_some_and(|count| count > 1);
         for other in others {
-            let shown = self.state_of(self.repeated_nonce(captured, &other), seen.now);
+            let other_state = self.state_of(self.repeated_nonce(captured, &other), seen.now);
             let realm = self.realm(other.realm.unwrap_or_default());
             // It is unknown which of several names the victim checks, so together they are another
             // account: the success of one must not clear the guesses at the other.
@@ -255,9 +256,9 @@ impl Engine {
                 name.user = 0;
             }
             // Invented credentials at the front must not hide the ones that the victim checks.
-            if state < shown {
+            if state < other_state {
                 credentials = other;
-                state = shown;
+                state = other_state;
             }
             name.login = 0;
             may_have_valid_nonce = true;
@@ -277,7 +278,7 @@ impl Engine {
             account: account.finish(),
             name,
             users: self.users(message, parties, kind),
-            nonce: if is_heard {
+            nonce: if sees_responses {
                 0
             } else {
                 self.nonce(credentials.nonce.unwrap_or_default())

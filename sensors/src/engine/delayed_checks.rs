@@ -136,7 +136,7 @@ impl Engine {
         if let Some(source) = self.sources.get(path.source) {
             source.check_done();
         }
-        for (rule, count, is_heard) in triggered.into_iter().flatten() {
+        for (rule, count, has_received_responses) in triggered.into_iter().flatten() {
             let detection = Detection {
                 agent: agent.clone(),
                 account: account.clone(),
@@ -144,7 +144,7 @@ impl Engine {
                 ..Detection::new(
                     rule,
                     attack,
-                    is_heard || (is_proven && self.is_answered(rule, path)),
+                    has_received_responses || (is_proven && self.is_answered(rule, path)),
                     count,
                 )
             };

@@ -55,7 +55,7 @@ pub(super) struct Detection {
 
 impl Detection {
     pub(super) fn new(rule: Rule, attack: AttackKind, is_proven: bool, count: u32) -> Self {
-        let most = if rule == Rule::Dns
+        let max_sanction = if rule == Rule::Dns
             || (!is_proven && matches!(rule, Rule::Tftp | Rule::RequestRate))
         {
             Sanction::Shape
@@ -78,7 +78,7 @@ impl Detection {
             account: Text::default(),
             line: Text::default(),
             is_over_budget: false,
-            most,
+            most: max_sanction,
         }
     }
 
@@ -126,7 +126,7 @@ impl Engine {
             VerdictScope::Whole
         };
         let subject = Subject::of(source);
-        let is_news = || {
+        let should_report = || {
             self.reports.should_report(
                 subject,
                 scope,
@@ -139,7 +139,7 @@ impl Engine {
             .prepared
             .policy
             .is_on_for(detection.rule, captured.path.victim)
-            && is_news()
+            && should_report()
         {
             let mut detection = detection.quoting(captured);
             if let Some(agent) = agent {
@@ -189,8 +189,8 @@ impl Engine {
         match self.prepared.policy.mode_for(detection.rule, path.victim) {
             Mode::Off => return,
             Mode::Observe => {
-                let about = (NoteKind::RuleObserved, detection.rule as u64);
-                return self.note((path, source_port), about, &detection, seen, findings);
+                let topic = (NoteKind::RuleObserved, detection.rule as u64);
+                return self.note((path, source_port), topic, &detection, seen, findings);
             }
             Mode::Enforce => {}
         }
@@ -227,8 +227,8 @@ impl Engine {
         match self.consequence(path, source_port, &detection, seen) {
             Consequence::Verdict(scope) => detection.scope = scope,
             Consequence::Note(kind) => {
-                let about = (kind, detection.rule as u64);
-                return self.note(flow, about, &detection, seen, findings);
+                let topic = (kind, detection.rule as u64);
+                return self.note(flow, topic, &detection, seen, findings);
             }
             Consequence::Nothing => return,
         }
@@ -276,11 +276,12 @@ impl Engine {
         &self,
         path: Path,
         scope: Scope,
-        most: Sanction,
+        max_sanction: Sanction,
         seen: PacketContext,
     ) -> Scope {
-        let drops =
-            Sanction::SoftBlock <= most && !self.is_exempted(path) && !self.is_between_servers;
+        let drops = Sanction::SoftBlock <= max_sanction
+            && !self.is_exempted(path)
+            && !self.is_between_servers;
         // A system's report may name an address that no packet on the wire has.
         let has_address = !path.victim.is_unspecified() && !path.victim.is_loopback();
         match scope {

@@ -197,8 +197,8 @@ impl Effects {
 
     fn follow(&mut self, change: BlockChange, now: Timestamp) {
         match change {
-            BlockChange::Began(source, reach, lasts) => {
-                self.begin(source, reach, now, now.after(lasts))
+            BlockChange::Began(source, reach, duration) => {
+                self.begin(source, reach, now, now.after(duration))
             }
             BlockChange::Ended(source, reach) => {
                 self.end(source, |other_reach| other_reach == reach)
@@ -250,12 +250,14 @@ impl Effects {
         }
     }
 
-    fn end(&mut self, source: IpAddr, is_meant: impl Fn(Reach) -> bool) {
+    fn end(&mut self, source: IpAddr, reach_matches: impl Fn(Reach) -> bool) {
         let Some(blocks) = self.blocks.get_mut(&Subject::of(source)) else {
             return;
         };
         self.held -= blocks
-            .extract_if(.., |block| block.source == source && is_meant(block.reach))
+            .extract_if(.., |block| {
+                block.source == source && reach_matches(block.reach)
+            })
             .count();
         if blocks.is_empty() {
             self.blocks.remove(&Subject::of(source));
@@ -263,17 +265,17 @@ impl Effects {
     }
 
     /// Replaces all blocks. A block that stays keeps its age and its counts.
-    fn replace(&mut self, all: &[BlockChange], now: Timestamp) {
-        let mut before = std::mem::replace(&mut self.blocks, HashMap::with_hasher(self.key));
+    fn replace(&mut self, changes: &[BlockChange], now: Timestamp) {
+        let mut old_blocks = std::mem::replace(&mut self.blocks, HashMap::with_hasher(self.key));
         self.held = 0;
         self.spared.clear();
         for slot in self.slots.iter_mut() {
             slot.has_block = false;
         }
-        for change in all {
+        for change in changes {
             if let BlockChange::Began(source, reach, _) = *change
                 && self.held < BlockChange::MOST
-                && let Some(earlier) = before.get_mut(&Subject::of(source))
+                && let Some(earlier) = old_blocks.get_mut(&Subject::of(source))
                 && let Some(index) = earlier
                     .iter()
                     .position(|block| block.source == source && block.reach == reach)
@@ -305,10 +307,12 @@ impl Effects {
                 Reach::Network => true,
                 Reach::Sip => is_source && is_from_sip_port,
                 Reach::Port(port) => is_source && port == client.port() && is_from_sip_port,
-                Reach::PortAtSystem(port, at) => {
-                    is_source && port == client.port() && at == system.ip()
+                Reach::PortAtSystem(port, blocked_system) => {
+                    is_source && port == client.port() && blocked_system == system.ip()
                 }
-                Reach::AroundPhones(at) => at == system.ip() && !is_spared(),
+                Reach::AroundPhones(blocked_system) => {
+                    blocked_system == system.ip() && !is_spared()
+                }
             }
         };
         let blocks = self.blocks.get_mut(&Subject::of(client.ip()))?;
@@ -354,9 +358,9 @@ impl Engine {
     }
 
     /// Replaces all blocks and spared phones with those that the kernel holds.
-    pub fn replace_blocks(&mut self, all: &[BlockChange], at: Timestamp) {
+    pub fn replace_blocks(&mut self, changes: &[BlockChange], at: Timestamp) {
         let now = self.timeline.at(at);
-        self.effects.replace(all, now);
+        self.effects.replace(changes, now);
     }
 
     /// For how long nothing should drop packets before the sensor sees them, if a system has
@@ -411,14 +415,14 @@ impl Engine {
     }
 
     /// Analyses the packets of blocked sources to this system for some time.
-    fn read_blocked_sources(&mut self, system: IpAddr, lasts: Duration, now: Timestamp) {
+    fn read_blocked_sources(&mut self, system: IpAddr, duration: Duration, now: Timestamp) {
         if self.effects.answering.len() < MAX_SYSTEMS || self.effects.is_reached(system) {
             let until = self.effects.answering.entry(system).or_insert(now);
-            *until = now.after(lasts).max(*until);
+            *until = now.after(duration).max(*until);
         }
         // A server's root can send any response, and must not slow down its host's firewall.
         if !self.servers.has(system) {
-            self.effects.pause = self.effects.pause.max(Some(lasts));
+            self.effects.pause = self.effects.pause.max(Some(duration));
         }
     }
 

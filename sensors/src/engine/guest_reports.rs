@@ -145,10 +145,10 @@ impl Engine {
             .min_by_key(|address| **address != system.ip());
         // The wire shows what is not encrypted.
         let is_plain = |port| self.prepared.watched_tcp.has(port) && !self.prepared.tls.has(port);
-        let is_opened =
+        let is_opened_by_server =
             !self.prepared.watched_tcp.has(system.port()) || self.prepared.tls.has(peer.port());
         if let Some(address) = own_address.filter(|address| {
-            is_opened && !is_plain(peer.port()) && self.service.follows(**address)
+            is_opened_by_server && !is_plain(peer.port()) && self.service.follows(**address)
         }) && let Ok(message) = sip::parse(datagram.payload)
         {
             system.set_ip(*address);

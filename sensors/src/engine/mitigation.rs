@@ -291,12 +291,12 @@ impl Engine {
         // other requests. An unknown source's requests are exempt only if they are about its own
         // user.
         let has_relationship = self.has_relationship(path, seen);
-        let is_exempted = if kind == AttackKind::Register {
+        let is_individually_exempt = if kind == AttackKind::Register {
             has_relationship
         } else {
             is_own && !has_relationship
         };
-        if !is_exempted {
+        if !is_individually_exempt {
             return;
         }
         let Some(walked) =
@@ -397,8 +397,8 @@ impl Engine {
             .policy
             .is_on_for(detection.rule, flow.0.victim)
         {
-            let about = (NoteKind::TargetUnderAttack, detection.rule as u64);
-            self.note(flow, about, detection, seen, findings);
+            let topic = (NoteKind::TargetUnderAttack, detection.rule as u64);
+            self.note(flow, topic, detection, seen, findings);
         }
     }
 

@@ -61,11 +61,11 @@ impl Neighbours {
                 .entry((source, sanction))
                 .is_some_and(|rate| rate.take(VERDICTS, now));
         if should_report {
-            let quiet = match verdict.seconds {
+            let quiet_time = match verdict.seconds {
                 0 => OBSERVED_EVERY,
                 seconds => Duration::from_secs(seconds) / 2,
             };
-            self.reported.insert(topic, now.after(quiet));
+            self.reported.insert(topic, now.after(quiet_time));
         }
         should_report
     }
@@ -172,14 +172,14 @@ impl Engine {
         run: impl FnOnce(&mut Self, &mut Vec<Finding>),
     ) {
         let key = self.key;
-        let mut found = Vec::new();
+        let mut neighbour_findings = Vec::new();
         let Some(engine) = self.engine_for_servers() else {
             return;
         };
-        run(engine, &mut found);
-        let is_near = engine.take_suspicion();
-        self.has_suspect |= is_near;
-        for finding in found {
+        run(engine, &mut neighbour_findings);
+        let is_near_limit = engine.take_suspicion();
+        self.has_suspect |= is_near_limit;
+        for finding in neighbour_findings {
             match finding {
                 Finding::Attack(verdict) => {
                     findings.extend(self.neighbour_verdict(verdict, now).map(Finding::Attack))
@@ -298,14 +298,14 @@ impl Engine {
     /// Restores a known source, if it is a server that is known at another server.
     pub(super) fn restore_known_neighbours(
         &mut self,
-        known_sources: &KnownSource,
+        known_source: &KnownSource,
         at: Timestamp,
         until: Timestamp,
     ) {
-        let aliased = with_aliases(self.key, known_sources);
+        let aliased = with_aliases(self.key, known_source);
         if self
             .servers
-            .are_neighbours(known_sources.source, known_sources.system)
+            .are_neighbours(known_source.source, known_source.system)
             && let Some(engine) = self.engine_for_servers()
         {
             engine.restore_known_sources(&aliased, at, until);
@@ -339,11 +339,11 @@ fn alias(key: Key, address: IpAddr) -> IpAddr {
     Ipv6Addr::from_bits(v6.to_bits() ^ (u128::from(network) << 64)).into()
 }
 
-fn with_aliases(key: Key, known_sources: &KnownSource) -> KnownSource {
+fn with_aliases(key: Key, known_source: &KnownSource) -> KnownSource {
     KnownSource {
-        source: alias(key, known_sources.source),
-        system: alias(key, known_sources.system),
-        ..*known_sources
+        source: alias(key, known_source.source),
+        system: alias(key, known_source.system),
+        ..*known_source
     }
 }
 

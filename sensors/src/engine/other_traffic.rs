@@ -125,13 +125,13 @@ impl Engine {
             if let Some(count) = self.visibility.certificate_refused(victim) {
                 let detection =
                     Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
-                let about = (NoteKind::CertificateRefused, 0);
-                self.note((path, port), about, &detection, seen, findings);
+                let topic = (NoteKind::CertificateRefused, 0);
+                self.note((path, port), topic, &detection, seen, findings);
             }
             return;
         }
-        let is_use = ended.has_data && !ended.has_failed;
-        if is_use
+        let is_real_use = ended.has_data && !ended.has_failed;
+        if is_real_use
             && let Some(source) = self.sources.enter(source, seen.now)
             && is_proven
         {
@@ -141,7 +141,7 @@ impl Engine {
             .sources
             .get(source)
             .is_some_and(|source| source.uses_tls);
-        if is_use || uses_tls || self.is_exempt(path) || self.has_relationship(path, seen) {
+        if is_real_use || uses_tls || self.is_exempt(path) || self.has_relationship(path, seen) {
             return;
         }
         let limit = self.prepared.policy.limits.tls_sessions;

@@ -112,13 +112,13 @@ impl PreparedPolicy {
         protocol: Protocol,
         ends: impl FnOnce() -> [(IpAddr, u16); 2],
     ) -> bool {
-        let all = &self.policy.forwarded;
-        !all.is_empty()
+        let forwards = &self.policy.forwarded;
+        !forwards.is_empty()
             && ends().into_iter().any(|(address, port)| {
-                let next = all.partition_point(|ports| {
+                let next = forwards.partition_point(|ports| {
                     (ports.address, ports.protocol, ports.ports.last) < (address, protocol, port)
                 });
-                all.get(next).is_some_and(|ports| {
+                forwards.get(next).is_some_and(|ports| {
                     (ports.address, ports.protocol) == (address, protocol) && ports.ports.has(port)
                 })
             })
@@ -190,8 +190,8 @@ fn disjoint(networks: &Vec<IpNet>) -> Vec<IpNet> {
 }
 
 fn has_sorted(disjoint: &[IpNet], address: IpAddr) -> bool {
-    let around = disjoint.partition_point(|network| network.broadcast() < address);
+    let index = disjoint.partition_point(|network| network.broadcast() < address);
     disjoint
-        .get(around)
+        .get(index)
         .is_some_and(|network| network.contains(&address))
 }

@@ -45,7 +45,7 @@ impl Engine {
     /// sum blocks a whole address, so those of a known source at any system are left out.
     pub fn drain_auth_failures(&mut self, at: Timestamp) -> Vec<Rejection> {
         let now = self.timeline.at(at);
-        let counts = |engine: &Self, source, victim| {
+        let counts_for_cluster = |engine: &Self, source, victim| {
             let path = Path {
                 source,
                 victim,
@@ -55,7 +55,7 @@ impl Engine {
         };
         let auth_failures = self.bad_registrations.drain(now).into_iter();
         auth_failures
-            .filter(|(auth_failure, victim)| counts(self, auth_failure.source, *victim))
+            .filter(|(auth_failure, victim)| counts_for_cluster(self, auth_failure.source, *victim))
             .map(|(auth_failure, _)| auth_failure)
             .collect()
     }
@@ -72,13 +72,13 @@ impl Engine {
     /// expires at `until`; `at` is the current time by the same clock.
     pub fn restore_known_sources(
         &mut self,
-        known_sources: &KnownSource,
+        known_source: &KnownSource,
         at: Timestamp,
         until: Timestamp,
     ) {
         self.protected
-            .restore(known_sources, until.since(at), self.timeline.at(at));
-        self.restore_known_neighbours(known_sources, at, until);
+            .restore(known_source, until.since(at), self.timeline.at(at));
+        self.restore_known_neighbours(known_source, at, until);
     }
 
     /// Restores phones that the host knows to be registered, so that no block hits them.

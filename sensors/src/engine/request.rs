@@ -57,8 +57,8 @@ impl Engine {
             return;
         }
         // The first nonce is hashed early, so that its bucket is loaded when the proof is checked.
-        let mut others = message.all_credentials();
-        let first = others.next();
+        let mut other_credentials = message.all_credentials();
+        let first = other_credentials.next();
         let first = first
             .as_ref()
             .map(|first| (first, self.repeated_nonce(captured, first)));
@@ -67,7 +67,7 @@ impl Engine {
         self.note_receiver(captured, kind, parties.tag.is_none(), is_new, findings);
         let attempt = message
             .has_credentials()
-            .then(|| self.attempt(captured, &parties, kind, first, others));
+            .then(|| self.attempt(captured, &parties, kind, first, other_credentials));
         let is_echo = attempt.is_some_and(|attempt| attempt.credentials == CredentialState::Echoed);
         let is_proven = captured.is_proven || is_echo;
         self.check_marks(
@@ -143,10 +143,10 @@ impl Engine {
             .asked(path.victim, is_client.then_some(path.source), seen.now)
         {
             let detection = Detection::new(Rule::Volume, kind, false, 0);
-            let about = (NoteKind::VictimSilent, 0);
+            let topic = (NoteKind::VictimSilent, 0);
             self.note(
                 (path, captured.source_port),
-                about,
+                topic,
                 &detection,
                 seen,
                 findings,
@@ -177,12 +177,12 @@ impl Engine {
         let Ok(message) = &sip::parse(payload) else {
             return;
         };
-        let asked = Parties::of(message).asked;
-        let user = self.sources.user_hash(asked);
+        let to_user = Parties::of(message).asked;
+        let user = self.sources.user_hash(to_user);
         if message.has_credentials()
             && let Some(source) = self.sources.get(fragment.source)
             && source.take_challenge(user)
-            && is_foreign(asked)
+            && is_foreign(to_user)
         {
             source.refund_points(FOREIGN_CALL);
         }
@@ -221,14 +221,14 @@ impl Engine {
         }
         let Parties {
             called,
-            asked,
+            asked: to_user,
             sender,
             ..
         } = *parties;
-        if self
-            .prepared
-            .is_decoy(path.victim, if called.is_empty() { asked } else { called })
-        {
+        if self.prepared.is_decoy(
+            path.victim,
+            if called.is_empty() { to_user } else { called },
+        ) {
             if let Some(source) = self.sources.enter(path.source, seen.now) {
                 source.is_decoyed = true;
             }
@@ -238,7 +238,7 @@ impl Engine {
                 findings,
             );
         }
-        if [called, asked, sender]
+        if [called, to_user, sender]
             .into_iter()
             .any(injection::is_injection)
         {
@@ -290,8 +290,8 @@ impl Engine {
             Some(b"CANCEL" | b"BYE" | b"PRACK" | b"UPDATE" | b"INFO") => return,
             Some(_) | None => {}
         }
-        let asked = parties.asked;
-        let callee = self.callee(captured, asked);
+        let to_user = parties.asked;
+        let callee = self.callee(captured, to_user);
         let victim = self.visibility.state_of(path.victim, seen.now);
         let limits = &self.prepared.policy.limits;
         let Some(source) = self.sources.enter(path.source, seen.now) else {
@@ -307,8 +307,9 @@ impl Engine {
         source.probe(kind, callee.victim, seen.now);
         let is_steady = source.has_called && kind == AttackKind::Options && source.is_steady();
         source.has_called &= !is_steady;
-        let is_within = is_within_rate(source, limits, &self.protected, path, seen.now);
-        let is_for_nobody = asked.is_empty() || (kind == AttackKind::Options && asked == KEEPALIVE);
+        let is_within_limit = is_within_rate(source, limits, &self.protected, path, seen.now);
+        let is_for_nobody =
+            to_user.is_empty() || (kind == AttackKind::Options && to_user == KEEPALIVE);
         if !is_for_nobody {
             let VictimState {
                 has_responded: is_heard,
@@ -341,7 +342,7 @@ impl Engine {
             self.protected
                 .trunk_works(path.source, captured.source_port, path.victim, seen.now);
         }
-        if !is_within {
+        if !is_within_limit {
             let detection = Detection::new(
                 Rule::RequestRate,
                 kind,
@@ -382,9 +383,9 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let triggered = self.unsuccessful_requests(captured.path, captured.seen.now);
-        for (rule, count, has_responded) in triggered.into_iter().flatten() {
-            let is_proven =
-                has_responded || (captured.is_proven && self.is_answered(rule, captured.path));
+        for (rule, count, has_received_responses) in triggered.into_iter().flatten() {
+            let is_proven = has_received_responses
+                || (captured.is_proven && self.is_answered(rule, captured.path));
             self.detect_in_message(
                 captured,
                 Detection::new(rule, kind, is_proven, count),
@@ -426,8 +427,8 @@ impl Engine {
         if origin == TagOrigin::Predictable {
             return;
         }
-        let asked = parties.asked;
-        let user = self.sources.user_hash(asked);
+        let to_user = parties.asked;
+        let user = self.sources.user_hash(to_user);
         let mut is_detected = false;
         let mut was_unsuccessful = false;
         if let Some(source) = self.sources.get(path.source) {
@@ -460,11 +461,11 @@ impl Engine {
             is_proven: true,
             ..*captured
         };
-        self.check_prefix_walk(captured, asked, false, findings);
+        self.check_prefix_walk(captured, to_user, false, findings);
         // A call to a busy user, or one with credentials, does not count.
         if origin == TagOrigin::Refused
             && was_unsuccessful
-            && is_foreign(asked)
+            && is_foreign(to_user)
             && !self.has_relationship(path, seen)
         {
             self.foreign_call_refused(captured, Count::PointsProven, findings);
@@ -532,10 +533,10 @@ impl Engine {
         }
         let detection =
             Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
-        let about = (NoteKind::SpoofSuspected, detection.rule as u64);
+        let topic = (NoteKind::SpoofSuspected, detection.rule as u64);
         self.note(
             (path, captured.source_port),
-            about,
+            topic,
             &detection,
             seen,
             findings,
@@ -576,10 +577,10 @@ impl Engine {
             let [0, 3..=5, _, _, ..] = payload else {
                 return;
             };
-            let one = (path.source, source_port);
-            let other = (back.source, destination_port);
-            let from_client = (one, other);
-            let to_client = (other, one);
+            let source_end = (path.source, source_port);
+            let destination_end = (back.source, destination_port);
+            let from_client = (source_end, destination_end);
+            let to_client = (destination_end, source_end);
             let finding = self
                 .tftp
                 .transferred(from_client, true, payload, limits, seen.now)
@@ -606,10 +607,10 @@ impl Engine {
                 );
             }
             Some(TftpFinding::Unsuccessful { phones }) => {
-                let about = (NoteKind::RuleObserved, Rule::Tftp as u64);
+                let topic = (NoteKind::RuleObserved, Rule::Tftp as u64);
                 self.note(
                     (path, port),
-                    about,
+                    topic,
                     &detection(false, phones),
                     seen,
                     findings,

@@ -248,8 +248,8 @@ impl Engine {
             };
             let detection = Detection { count, ..detection };
             if sender.origin == Origin::NicOnly {
-                let about = (NoteKind::SpoofSuspected, detection.rule as u64);
-                self.note((path, port), about, &detection, seen, findings);
+                let topic = (NoteKind::SpoofSuspected, detection.rule as u64);
+                self.note((path, port), topic, &detection, seen, findings);
             }
             self.statistics.attacks += 1;
             let flow = (

@@ -28,17 +28,17 @@ impl Engine {
 
     fn record(
         &mut self,
-        passage: &MessageInTransit<'_, '_>,
+        in_transit: &MessageInTransit<'_, '_>,
         bytes: &[u8],
         is_sent: bool,
         seen: PacketContext,
     ) {
         let (system, peer) = if is_sent {
-            (passage.from, passage.to)
+            (in_transit.from, in_transit.to)
         } else {
-            (passage.to, passage.from)
+            (in_transit.to, in_transit.from)
         };
-        let transport = match passage.origin {
+        let transport = match in_transit.origin {
             Source::Datagram => Transport::Udp,
             Source::Connection => Transport::Tcp,
             Source::ReportedConnection | Source::Other => Transport::Reported,
@@ -55,7 +55,7 @@ impl Engine {
         };
         let is_own_number = |user: &[u8]| self.service.is_own_number(system.ip(), user);
         self.recorder.take(
-            passage.message,
+            in_transit.message,
             bytes,
             hop,
             seen.now,
@@ -92,7 +92,7 @@ impl Engine {
         if seen.is_tunnelled {
             return;
         }
-        let passage = MessageInTransit {
+        let in_transit = MessageInTransit {
             message,
             from: SocketAddr::new(datagram.source, datagram.source_port),
             to: SocketAddr::new(datagram.destination, datagram.destination_port),
@@ -108,7 +108,7 @@ impl Engine {
                 Origin::Report { is_proven: true } => Source::ReportedConnection,
             },
         };
-        if self.service.follows(datagram.source) && self.is_genuine(&passage, origin, seen) {
+        if self.service.follows(datagram.source) && self.is_genuine(&in_transit, origin, seen) {
             let is_known_source = || {
                 self.protected
                     .knows(datagram.destination, datagram.source, seen.now)
@@ -116,9 +116,10 @@ impl Engine {
                         .prepared
                         .is_listed_for(datagram.destination, datagram.source)
             };
-            let listens = self.prepared.ports(origin).has(datagram.source_port);
-            self.service.sent(&passage, listens, is_known_source);
-            self.record(&passage, datagram.payload, true, seen);
+            let is_from_sip_port = self.prepared.ports(origin).has(datagram.source_port);
+            self.service
+                .sent(&in_transit, is_from_sip_port, is_known_source);
+            self.record(&in_transit, datagram.payload, true, seen);
         }
         if self.service.follows(datagram.destination) {
             let is_known_source = || {
@@ -128,8 +129,8 @@ impl Engine {
                         .prepared
                         .is_listed_for(datagram.source, datagram.destination)
             };
-            self.service.received(&passage, is_known_source);
-            self.record(&passage, datagram.payload, false, seen);
+            self.service.received(&in_transit, is_known_source);
+            self.record(&in_transit, datagram.payload, false, seen);
         }
     }
 
@@ -178,16 +179,19 @@ impl Engine {
     /// that is forged outside is addressed to us and has the router's MAC address.
     fn is_genuine(
         &mut self,
-        passage: &MessageInTransit<'_, '_>,
+        in_transit: &MessageInTransit<'_, '_>,
         origin: Origin,
         seen: PacketContext,
     ) -> bool {
-        if origin.is_proven() || passage.sender == 0 {
+        if origin.is_proven() || in_transit.sender == 0 {
             return true;
         }
         match seen.nic {
-            Some(nic) => self.servers.addresses_of(nic).contains(&passage.from.ip()),
-            None => self.service.is_own_sender(passage) || !self.is_near(passage.to.ip()),
+            Some(nic) => self
+                .servers
+                .addresses_of(nic)
+                .contains(&in_transit.from.ip()),
+            None => self.service.is_own_sender(in_transit) || !self.is_near(in_transit.to.ip()),
         }
     }
 

@@ -104,17 +104,17 @@ impl Engine {
         } = last;
         let seen = captured.seen;
         // No phone repeats a request with another password before it has an answer.
-        let is_again = (attempt.account, attempt.users) == (next.account, next.users);
+        let is_same_account = (attempt.account, attempt.users) == (next.account, next.users);
         let is_overdue = seen.now.since(since) >= APART && self.is_passed_over(&last, seen.now);
         let is_third = is_replaced && attempt.masking == Masking::SameBranch;
         if !self.protected.serves(path.victim) {
             return;
         }
-        if !(is_again || is_overdue || is_third) {
+        if !(is_same_account || is_overdue || is_third) {
             return self.silence.wait(key, seen.now);
         }
         self.transactions.count(key, is_replaced);
-        let ambiguity = if is_again && attempt.kind == AttackKind::Register {
+        let ambiguity = if is_same_account && attempt.kind == AttackKind::Register {
             Ambiguity::None
         } else {
             Ambiguity::Unsaid
@@ -123,7 +123,7 @@ impl Engine {
             path,
             seen,
             attempt: &attempt,
-            message: is_again.then_some(captured.message),
+            message: is_same_account.then_some(captured.message),
         };
         self.auth_failure(&rejected, attempt.strength(), ambiguity, findings);
     }

@@ -54,7 +54,7 @@ impl Waiting {
     pub(super) fn has_due(&self, now: Timestamp) -> bool {
         [&self.for_success, &self.for_return]
             .into_iter()
-            .any(|all| all.front().is_some_and(|first| first.due <= now))
+            .any(|queue| queue.front().is_some_and(|first| first.due <= now))
     }
 
     /// Drops the detections of an unblocked source.
@@ -149,7 +149,7 @@ impl Engine {
         let pending = waiting
             .iter()
             .position(|pending| pending.is_about(path, rule))
-            .and_then(|at| waiting.remove(at));
+            .and_then(|index| waiting.remove(index));
         pending.map_or(seen, |pending| PacketContext {
             packet: pending.seen.packet,
             ..seen

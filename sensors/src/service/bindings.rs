@@ -45,13 +45,13 @@ impl RequestedBinding {
 
     /// The contacts that a successful response lists, each with its seconds.
     fn listed<'b>(self, response: &Message<'b>) -> Vec<(NameAddr<'b>, u32)> {
-        let usual = response
+        let default_seconds = response
             .expires()
             .or(self.seconds)
             .unwrap_or(DEFAULT_SECONDS);
         let contacts = response.contacts().take(MAX_CONTACTS);
         contacts
-            .map(|contact| (contact, contact.expires().unwrap_or(usual)))
+            .map(|contact| (contact, contact.expires().unwrap_or(default_seconds)))
             .collect()
     }
 
@@ -100,12 +100,12 @@ impl Request {
     pub(super) fn of(request: &Message<'_>, source: SocketAddr, sender: u64) -> Option<Self> {
         let requested = RequestedBinding::of(request)?;
         let mut user_agent = [0; MAX_NAME];
-        let named = request.user_agents.first().unwrap_or_default();
-        for (slot, byte) in user_agent.iter_mut().zip(named) {
+        let agent_header = request.user_agents.first().unwrap_or_default();
+        for (slot, byte) in user_agent.iter_mut().zip(agent_header) {
             *slot = *byte;
         }
         let has_credentials = request.has_credentials();
-        let user_agent_length = named.len().min(MAX_NAME);
+        let user_agent_length = agent_header.len().min(MAX_NAME);
         Some(Self {
             requested,
             source,
@@ -139,13 +139,11 @@ impl Request {
             connection,
             is_refresh: response.cseq().is_some_and(|cseq| cseq.number > FIRST_CSEQ),
         });
-        let is_whole = listed.len() < MAX_CONTACTS && (granted.is_none() || !listed.is_empty());
-        let lasting = listed.iter().filter(|(_, seconds)| *seconds != 0);
-        let contacts = is_whole.then(|| {
-            lasting
-                .map(|(contact, _)| ids::of(&[contact.uri]))
-                .collect()
-        });
+        let is_list_complete =
+            listed.len() < MAX_CONTACTS && (granted.is_none() || !listed.is_empty());
+        let active = listed.iter().filter(|(_, seconds)| *seconds != 0);
+        let contacts =
+            is_list_complete.then(|| active.map(|(contact, _)| ids::of(&[contact.uri])).collect());
         Some(Registration {
             record: ids::record(record),
             granted,

@@ -79,8 +79,8 @@ impl Tally {
     /// call, so the two counts are not added.
     pub(super) fn failed_percent(self) -> Option<u8> {
         let failed = self.failed.max(self.failed_at_carriers);
-        let all = self.ended.max(self.placed);
-        u8::try_from((100 * failed + all / 2).checked_div(all)?).ok()
+        let total = self.ended.max(self.placed);
+        u8::try_from((100 * failed + total / 2).checked_div(total)?).ok()
     }
 }
 
@@ -137,29 +137,29 @@ impl Calls {
         } else {
             dialog.from
         };
-        let before = self
+        let previous_stage = self
             .legs
             .get(&id)
             .filter(|leg| now < leg.until)
             .map(|leg| leg.stage);
-        let lasts = |timer: Option<u32>| {
+        let lifetime = |timer: Option<u32>| {
             timer.map_or(LONGEST_CALL, |seconds| {
                 (Duration::from_secs(seconds.into()) + REPEATS).min(LONGEST_CALL)
             })
         };
-        let (stage, lasts) = match (step, before) {
+        let (stage, lifetime) = match (step, previous_stage) {
             (_, Some(Stage::Ended)) => return true,
             // A proxy's outgoing leg has the dialog of the incoming call.
             (CallStep::Ringing, None | Some(Stage::Ringing)) => (Stage::Ringing, RINGS),
             (CallStep::Answered { timer }, _)
             | (CallStep::Accepted { timer }, Some(Stage::Ringing)) => {
-                (Stage::Incoming, lasts(timer))
+                (Stage::Incoming, lifetime(timer))
             }
-            (CallStep::Connected { timer }, None) => (Stage::Outgoing, lasts(timer)),
+            (CallStep::Connected { timer }, None) => (Stage::Outgoing, lifetime(timer)),
             (CallStep::Accepted { timer } | CallStep::Refreshed { timer }, Some(stage))
                 if stage != Stage::Ringing =>
             {
-                (stage, lasts(timer))
+                (stage, lifetime(timer))
             }
             (CallStep::Refused { status, .. }, Some(Stage::Ringing))
             | (
@@ -170,7 +170,7 @@ impl Calls {
                 None,
             ) => {
                 // These statuses ask the caller to try again in the same dialog.
-                if before.is_none() && matches!(status, 300..=399 | 420..=423 | 484) {
+                if previous_stage.is_none() && matches!(status, 300..=399 | 420..=423 | 484) {
                     return true;
                 }
                 self.count_end(matches!(status, 408 | 500..=599), now);
@@ -189,7 +189,7 @@ impl Calls {
                 id,
                 Leg {
                     stage,
-                    until: now.after(lasts),
+                    until: now.after(lifetime),
                 },
             );
             return true;
@@ -256,10 +256,10 @@ impl Calls {
         }
     }
 
-    /// Takes over the calls of the same run on a former host, with no more than `room` further
-    /// legs, and the counts of the last minutes there.
-    pub(super) fn merge(&mut self, former: Self, room: usize) {
-        for (id, leg) in former.legs.into_iter().take(room) {
+    /// Takes over the calls of the same run on a former host, with no more than `free_slots`
+    /// further legs, and the counts of the last minutes there.
+    pub(super) fn merge(&mut self, former: Self, free_slots: usize) {
+        for (id, leg) in former.legs.into_iter().take(free_slots) {
             self.legs.entry(id).or_insert(leg);
         }
         let first = self

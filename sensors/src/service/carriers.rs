@@ -90,13 +90,13 @@ impl Carrier {
             ..200 => return None,
             200..=299 | 486 => (self.refused, self.takes_calls) = (RefusalStreak::default(), true),
             401..=403 | 407 | 408 | 488 | 500..=599 => {
-                let row = &mut self.refused;
-                if row.numbers.len() < NUMBERS {
-                    row.numbers.insert(number);
+                let streak = &mut self.refused;
+                if streak.numbers.len() < NUMBERS {
+                    streak.numbers.insert(number);
                 }
-                row.count = row.count.saturating_add(1);
-                row.status = status;
-                row.at = now;
+                streak.count = streak.count.saturating_add(1);
+                streak.status = status;
+                streak.at = now;
                 return Some(true);
             }
             _ => {}
@@ -112,12 +112,12 @@ pub(super) struct Carriers(BTreeMap<Text, Carrier>);
 impl Carriers {
     fn enter(&mut self, host: &Text, now: Timestamp) -> Option<&mut Carrier> {
         if self.0.len() >= MAX_CARRIERS && !self.0.contains_key(host) {
-            let sound = self.0.iter().filter(|(_, held)| held.fault().is_none());
-            let spare = sound
-                .min_by_key(|(_, held)| (held.is_known, held.used_at))?
+            let healthy = self.0.iter().filter(|(_, peer)| peer.fault().is_none());
+            let evicted = healthy
+                .min_by_key(|(_, peer)| (peer.is_known, peer.used_at))?
                 .0
                 .clone();
-            self.0.remove(&spare);
+            self.0.remove(&evicted);
         }
         let carrier = self.0.entry(host.clone()).or_default();
         carrier.used_at = now;
@@ -125,13 +125,13 @@ impl Carriers {
     }
 
     pub(super) fn knows(&self, host: &Text) -> bool {
-        self.0.get(host).is_some_and(|held| held.is_known)
+        self.0.get(host).is_some_and(|carrier| carrier.is_known)
     }
 
     pub(super) fn has_address(&self, address: IpAddr) -> bool {
-        self.0.values().any(|held| {
-            held.is_known
-                && held
+        self.0.values().any(|carrier| {
+            carrier.is_known
+                && carrier
                     .addresses
                     .iter()
                     .any(|other_address| other_address.ip() == address)
@@ -140,7 +140,11 @@ impl Carriers {
 
     /// Notes a request of the system. `is_new` is false for a retransmission.
     pub(super) fn asked(&mut self, target: &Target, is_new: bool, now: Timestamp) {
-        let Some(carrier) = self.0.get_mut(&target.host).filter(|held| held.is_known) else {
+        let Some(carrier) = self
+            .0
+            .get_mut(&target.host)
+            .filter(|carrier| carrier.is_known)
+        else {
             return;
         };
         match target.purpose {
@@ -180,26 +184,26 @@ impl Carriers {
     /// Notes that a phone has registered from this address. A peer that was seen only there is that
     /// phone.
     pub(super) fn is_phone(&mut self, address: SocketAddr) {
-        self.0.retain(|_, held| held.addresses != [address]);
+        self.0.retain(|_, carrier| carrier.addresses != [address]);
     }
 
     /// Whether a carrier may be the reason for which the system refuses a call now.
     pub(super) fn explain_refusal(&self, now: Timestamp) -> bool {
         let has_refused =
-            |row: &RefusalStreak| row.count != 0 && now.since(row.at) <= PASSED_ON_WITHIN;
+            |streak: &RefusalStreak| streak.count != 0 && now.since(streak.at) <= PASSED_ON_WITHIN;
         self.0
             .values()
-            .any(|held| held.is_silent() || has_refused(&held.refused))
+            .any(|carrier| carrier.is_silent() || has_refused(&carrier.refused))
     }
 
     /// Expires unanswered requests, and returns the number of calls that failed without a response.
     /// Call it only when all facts up to `now` have arrived.
     pub(super) fn settle(&mut self, now: Timestamp) -> u32 {
-        let failed = self.0.values_mut().map(|held| {
-            held.checks.settle(now);
-            held.calls.settle(now);
-            if held.calls.is_silent() {
-                std::mem::take(&mut held.unanswered)
+        let failed = self.0.values_mut().map(|carrier| {
+            carrier.checks.settle(now);
+            carrier.calls.settle(now);
+            if carrier.calls.is_silent() {
+                std::mem::take(&mut carrier.unanswered)
             } else {
                 0
             }
@@ -209,19 +213,23 @@ impl Carriers {
 
     /// Handles a gap in the capture, in which a response may have been missed.
     pub(super) fn bridge_gap(&mut self) {
-        for held in self.0.values_mut() {
-            held.checks.bridge_gap();
-            held.calls.bridge_gap();
-            held.unanswered = 0;
+        for carrier in self.0.values_mut() {
+            carrier.checks.bridge_gap();
+            carrier.calls.bridge_gap();
+            carrier.unanswered = 0;
         }
     }
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {
-        for held in self.0.values_mut().filter(|held| held.fault().is_some()) {
-            held.checks.dismiss(at);
-            held.calls.dismiss(at);
-            if held.refused.at <= at {
-                held.refused = RefusalStreak::default();
+        for carrier in self
+            .0
+            .values_mut()
+            .filter(|carrier| carrier.fault().is_some())
+        {
+            carrier.checks.dismiss(at);
+            carrier.calls.dismiss(at);
+            if carrier.refused.at <= at {
+                carrier.refused = RefusalStreak::default();
             }
         }
     }
@@ -254,16 +262,16 @@ impl Carriers {
     }
 
     pub(super) fn outcome(&self) -> Outcome<Vec<CarrierFailure>> {
-        let failures = Vec::from_iter((self.0.iter()).filter_map(|(host, held)| {
+        let failures = Vec::from_iter((self.0.iter()).filter_map(|(host, carrier)| {
             Some(CarrierFailure {
                 carrier: host.clone(),
-                how: held.fault()?,
+                how: carrier.fault()?,
             })
         }));
         let works = self
             .0
             .values()
-            .any(|held| held.takes_calls || held.answers_checks);
+            .any(|carrier| carrier.takes_calls || carrier.answers_checks);
         super::outcome((!failures.is_empty()).then_some(failures), works)
     }
 }

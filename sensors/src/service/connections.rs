@@ -36,10 +36,10 @@ impl Connections {
         self.0.len()
     }
 
-    /// The number of connections that a system with this many phones may have. `is_roomy`: the host
-    /// has capacity to spare.
-    pub(super) fn capacity(phones: usize, is_roomy: bool) -> usize {
-        if is_roomy {
+    /// The number of connections that a system with this many phones may have. `has_spare_capacity`
+    /// is about the whole host.
+    pub(super) fn capacity(phones: usize, has_spare_capacity: bool) -> usize {
+        if has_spare_capacity {
             MAX_CONNECTIONS
         } else {
             MAX_CONNECTIONS.min(GUARANTEED + 2 * phones)
@@ -66,7 +66,7 @@ impl Connections {
             Sent::Ack { acknowledged } => {
                 self.0
                     .entry(ends)
-                    .and_modify(|known| known.acknowledged = acknowledged);
+                    .and_modify(|numbers| numbers.acknowledged = acknowledged);
             }
             Sent::Close => _ = self.0.remove(&ends),
         }
@@ -86,7 +86,7 @@ impl Connections {
         let dead = self
             .0
             .iter()
-            .filter(move |(_, known)| known.used_at < began);
+            .filter(move |(_, numbers)| numbers.used_at < began);
         dead.map(
             move |(
                 (port, peer),
@@ -107,14 +107,14 @@ impl Connections {
     /// Takes over the connections of a former host. Its clock may be ahead, so none counts as used
     /// after `until`.
     pub(super) fn merge(&mut self, former: Self, capacity: usize, until: Timestamp) {
-        for (ends, known) in former
+        for (ends, numbers) in former
             .0
             .into_iter()
             .take(capacity.saturating_sub(self.len()))
         {
             self.0.entry(ends).or_insert(Numbers {
-                used_at: known.used_at.min(until),
-                ..known
+                used_at: numbers.used_at.min(until),
+                ..numbers
             });
         }
     }
@@ -128,11 +128,12 @@ impl Connections {
         capacity: usize,
         is_phone: impl Fn(SocketAddr) -> bool,
     ) {
-        self.0
-            .retain(|_, known| before <= known.used_at && now.since(known.used_at) < SILENT_FOR);
+        self.0.retain(|_, numbers| {
+            before <= numbers.used_at && now.since(numbers.used_at) < SILENT_FOR
+        });
         if capacity / 8 * 7 < self.len() {
             let others = self.0.iter().filter(|((_, peer), _)| !is_phone(*peer));
-            let mut others = Vec::from_iter(others.map(|(ends, known)| (known.used_at, *ends)));
+            let mut others = Vec::from_iter(others.map(|(ends, numbers)| (numbers.used_at, *ends)));
             others.sort_unstable();
             others.truncate(others.len() / 2);
             for (_, ends) in others {

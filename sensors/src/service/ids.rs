@@ -46,12 +46,12 @@ pub(super) fn call(message: &Message<'_>) -> Id {
 
 pub(super) fn dialog(message: &Message<'_>) -> Dialog {
     let call = message.call_id().unwrap_or_default();
-    let with = |side: Option<sip::NameAddr<'_>>| {
+    let id_with_tag_of = |side: Option<sip::NameAddr<'_>>| {
         of(&[call, side.and_then(|side| side.tag()).unwrap_or_default()])
     };
     Dialog {
-        from: with(message.from()),
-        to: with(message.to()),
+        from: id_with_tag_of(message.from()),
+        to: id_with_tag_of(message.to()),
     }
 }
 

@@ -74,7 +74,7 @@ impl Incoming {
         &mut self,
         attempt: &Attempt,
         is_proven: bool,
-        row: &mut Refusals,
+        refusals: &mut Refusals,
         now: Timestamp,
     ) {
         let Attempt {
@@ -102,11 +102,11 @@ impl Incoming {
             Response::NoCallee if attempt.is_to_other_number => {
                 let former = self.last_misdialler.replace(caller);
                 if former != Some(caller) {
-                    row.refused(callee, status, now);
+                    refusals.refused(callee, status, now);
                 }
             }
             Response::NoCallee | Response::Fault | Response::Refusal => {
-                row.refused(caller, status, now)
+                refusals.refused(caller, status, now)
             }
             Response::Taken | Response::Challenge | Response::Neutral => {}
         }
@@ -121,7 +121,7 @@ impl Incoming {
 
     /// Counts the challenges that were not answered. Call it only when all facts up to `now` have
     /// arrived.
-    pub(super) fn settle(&mut self, row: &mut Refusals, now: Timestamp) {
+    pub(super) fn settle(&mut self, refusals: &mut Refusals, now: Timestamp) {
         let due = self
             .challenges
             .iter()
@@ -131,7 +131,7 @@ impl Incoming {
             party, status, at, ..
         } in self.challenges.drain(..due)
         {
-            row.refused(party, status, at);
+            refusals.refused(party, status, at);
         }
     }
 }

@@ -173,8 +173,8 @@ impl System {
         self.trunks.settle(now);
         self.responses.settle(now);
         self.incoming.settle(&mut self.carriers_calls, now);
-        let silent = self.carriers.settle(now);
-        self.calls.count_placed(silent, true, now);
+        let unanswered_calls = self.carriers.settle(now);
+        self.calls.count_placed(unanswered_calls, true, now);
         if now.since(self.judged_at).max(self.judged_at.since(now)) < JUDGE_EVERY {
             return;
         }
@@ -214,21 +214,25 @@ impl System {
     }
 
     /// Adds the outcomes at this address to those at the system's other addresses.
-    pub(super) fn add_outcomes(&self, all: &mut Outcomes, now: Timestamp) {
-        let both = |one: Vec<_>, other: Vec<_>| [one, other].concat();
-        add(&mut all.responses, self.responses.outcome(), |(), ()| ());
+    pub(super) fn add_outcomes(&self, outcomes: &mut Outcomes, now: Timestamp) {
+        let concat = |one: Vec<_>, other: Vec<_>| [one, other].concat();
         add(
-            &mut all.registrations,
+            &mut outcomes.responses,
+            self.responses.outcome(),
+            |(), ()| (),
+        );
+        add(
+            &mut outcomes.registrations,
             self.registrations.outcome(),
             u16::max,
         );
-        add(&mut all.calls, self.phones_calls.outcome(), u16::max);
-        add(&mut all.calls, self.carriers_calls.outcome(), u16::max);
-        add(&mut all.carriers, self.carriers.outcome(), both);
-        add(&mut all.trunks, self.trunks.outcome(), both);
+        add(&mut outcomes.calls, self.phones_calls.outcome(), u16::max);
+        add(&mut outcomes.calls, self.carriers_calls.outcome(), u16::max);
+        add(&mut outcomes.carriers, self.carriers.outcome(), concat);
+        add(&mut outcomes.trunks, self.trunks.outcome(), concat);
         let has_phones = self.phones.present(now).next().is_some();
         add(
-            &mut all.offices,
+            &mut outcomes.offices,
             self.offices.outcome(has_phones),
             super::offices::sum,
         );
@@ -236,11 +240,11 @@ impl System {
 }
 
 fn add<Failure>(
-    all: &mut Outcome<Failure>,
-    one: Outcome<Failure>,
+    combined: &mut Outcome<Failure>,
+    outcome: Outcome<Failure>,
     join: impl Fn(Failure, Failure) -> Failure,
 ) {
-    *all = match (std::mem::take(all), one) {
+    *combined = match (std::mem::take(combined), outcome) {
         (Outcome::Fails(first), Outcome::Fails(second)) => Outcome::Fails(join(first, second)),
         (Outcome::Fails(failure), _) | (_, Outcome::Fails(failure)) => Outcome::Fails(failure),
         (Outcome::Unknown, Outcome::Unknown) => Outcome::Unknown,

@@ -32,8 +32,9 @@ struct Gone {
 }
 
 impl Gone {
-    /// Judges the phones of an office, all of which are absent. `is_all`: the system has no others.
-    fn judge(absences: &[Absence], is_all: bool) -> Option<Self> {
+    /// Judges the phones of an office, all of which are absent. `are_all_phones`: the system has no
+    /// others.
+    fn judge(absences: &[Absence], are_all_phones: bool) -> Option<Self> {
         let relevant = || absences.iter().filter(|absence| !absence.is_exempted);
         let steady = relevant()
             .filter(|absence| absence.stayed >= STEADY_AFTER)
@@ -44,7 +45,7 @@ impl Gone {
                 .map(|absence| absence.since),
         );
         times.sort_unstable();
-        let needed = if is_all && absences.len() == 2 {
+        let needed = if are_all_phones && absences.len() == 2 {
             2
         } else {
             SUDDEN_PHONES

@@ -139,7 +139,7 @@ impl From<Saved> for Phones {
     ) -> Self {
         let by_address = bindings
             .iter()
-            .map(|(key, held)| address_key(*key, held))
+            .map(|(key, binding)| address_key(*key, binding))
             .collect();
         Self {
             bindings,
@@ -149,8 +149,12 @@ impl From<Saved> for Phones {
     }
 }
 
-const fn address_key(key: Key, held: &Binding) -> (IpAddr, u16, Key) {
-    (held.phone.address.ip(), held.phone.address.port(), key)
+const fn address_key(key: Key, binding: &Binding) -> (IpAddr, u16, Key) {
+    (
+        binding.phone.address.ip(),
+        binding.phone.address.port(),
+        key,
+    )
 }
 
 const ALL: RangeInclusive<Key> = (Id::MIN, Id::MIN)..=(Id::MAX, Id::MAX);
@@ -179,10 +183,10 @@ impl Phones {
 
     /// Registered and lapsed phones.
     pub(super) fn iter(&self, now: Timestamp) -> impl Iterator<Item = Phone> {
-        self.bindings.values().map(move |held| Phone {
-            is_unreachable: now < held.phone.until
-                && held.presence.unreachable_since(now).is_some(),
-            ..held.phone.clone()
+        self.bindings.values().map(move |binding| Phone {
+            is_unreachable: now < binding.phone.until
+                && binding.presence.unreachable_since(now).is_some(),
+            ..binding.phone.clone()
         })
     }
 
@@ -191,8 +195,8 @@ impl Phones {
         let present = self
             .bindings
             .values()
-            .filter(move |held| held.gone_since(now).is_none());
-        present.map(|held| (held.phone.address.ip(), held.device))
+            .filter(move |binding| binding.gone_since(now).is_none());
+        present.map(|binding| (binding.phone.address.ip(), binding.device))
     }
 
     fn at(&self, address: IpAddr, port: Option<u16>) -> impl Iterator<Item = &Binding> {
@@ -208,8 +212,8 @@ impl Phones {
         mut change: impl FnMut(&mut Binding, &mut IntermittentPhones),
     ) {
         for (_, _, key) in self.by_address.range(address_keys(address, port)) {
-            if let Some(held) = self.bindings.get_mut(key) {
-                change(held, &mut self.intermittent);
+            if let Some(binding) = self.bindings.get_mut(key) {
+                change(binding, &mut self.intermittent);
             }
         }
     }
@@ -225,18 +229,21 @@ impl Phones {
     /// Whether a phone has this address and port, and this account.
     pub(super) fn has_requester(&self, address: SocketAddr, user: Id) -> bool {
         self.at(address.ip(), Some(address.port()))
-            .any(|held| held.user == user)
+            .any(|binding| binding.user == user)
     }
 
     /// Whether a phone has this address, and this port or this account.
     pub(super) fn has_peer(&self, address: SocketAddr, user: Id) -> bool {
-        self.has_port(address) || self.at(address.ip(), None).any(|held| held.user == user)
+        self.has_port(address)
+            || self
+                .at(address.ip(), None)
+                .any(|binding| binding.user == user)
     }
 
     pub(super) fn has_record_at(&self, record: Id, address: IpAddr) -> bool {
         self.bindings
             .range(contacts_of(record))
-            .any(|(_, held)| held.phone.address.ip() == address)
+            .any(|(_, binding)| binding.phone.address.ip() == address)
     }
 
     /// Whether all phones of an address of record are absent. If it never had any, the system's
@@ -244,7 +251,7 @@ impl Phones {
     pub(super) fn is_away(&self, record: Id, now: Timestamp) -> bool {
         let mut phones = self.bindings.range(contacts_of(record)).peekable();
         if phones.peek().is_some() || self.intermittent.has(record) {
-            return phones.all(|(_, held)| held.gone_since(now).is_some());
+            return phones.all(|(_, binding)| binding.gone_since(now).is_some());
         }
         (self.len() != 0 || !self.intermittent.is_empty()) && self.present(now).next().is_none()
     }
@@ -255,45 +262,45 @@ impl Phones {
         let counted = || {
             self.bindings
                 .values()
-                .filter(|held| !held.presence.is_left_out)
+                .filter(|binding| !binding.presence.is_left_out)
         };
-        let mut absences = Vec::from_iter(counted().filter_map(|held| {
-            held.gone_since(now).map(|since| Absence {
-                address: held.phone.address.ip(),
-                device: held.device,
+        let mut absences = Vec::from_iter(counted().filter_map(|binding| {
+            binding.gone_since(now).map(|since| Absence {
+                address: binding.phone.address.ip(),
+                device: binding.device,
                 since,
-                stayed: since.since(held.presence.since),
-                is_exempted: held.is_exempted(now),
-                comes_and_goes: self.intermittent.has(held.device),
+                stayed: since.since(binding.presence.since),
+                is_exempted: binding.is_exempted(now),
+                comes_and_goes: self.intermittent.has(binding.device),
             })
         }));
         let is_none_left = absences.len() == counted().count();
         let mut empty = BTreeSet::from_iter(absences.iter().map(|absence| absence.address));
         empty.retain(|address| {
             self.at(*address, None)
-                .all(|held| held.presence.is_left_out || held.gone_since(now).is_some())
+                .all(|binding| binding.presence.is_left_out || binding.gone_since(now).is_some())
         });
         absences.retain(|absence| empty.contains(&absence.address));
         absences.sort_by_key(|absence| absence.address);
         (absences, is_none_left)
     }
 
-    fn insert(&mut self, key: Key, held: Binding) {
-        self.by_address.insert(address_key(key, &held));
-        self.bindings.insert(key, held);
+    fn insert(&mut self, key: Key, binding: Binding) {
+        self.by_address.insert(address_key(key, &binding));
+        self.bindings.insert(key, binding);
     }
 
     fn remove(
         &mut self,
         keys: RangeInclusive<Key>,
-        mut goes: impl FnMut(Key, &Binding) -> bool,
+        mut should_remove: impl FnMut(Key, &Binding) -> bool,
     ) -> Vec<(Key, Binding)> {
         let removed = self
             .bindings
-            .extract_if(keys, |key, held| goes(*key, held))
-            .map(|(key, held)| {
-                self.by_address.remove(&address_key(key, &held));
-                (key, held)
+            .extract_if(keys, |key, binding| should_remove(*key, binding))
+            .map(|(key, binding)| {
+                self.by_address.remove(&address_key(key, &binding));
+                (key, binding)
             });
         removed.collect()
     }
@@ -305,13 +312,13 @@ impl Phones {
             self.intermittent.note(record, now);
         }
         // An awaited phone whose registration the system has lost is still awaited.
-        for ((_, contact), held) in self.bindings.range_mut(contacts_of(record)) {
-            if held.is_away() && !contacts.contains(contact) {
-                held.phone.until = held.phone.until.min(now);
+        for ((_, contact), binding) in self.bindings.range_mut(contacts_of(record)) {
+            if binding.is_away() && !contacts.contains(contact) {
+                binding.phone.until = binding.phone.until.min(now);
             }
         }
-        self.remove(contacts_of(record), |(_, contact), held| {
-            contacts.is_empty() || (now < held.phone.until && !contacts.contains(&contact))
+        self.remove(contacts_of(record), |(_, contact), binding| {
+            contacts.is_empty() || (now < binding.phone.until && !contacts.contains(&contact))
         });
     }
 
@@ -322,21 +329,22 @@ impl Phones {
             .bindings
             .get(&(record, grant.contact))
             .or_else(|| self.twin(record, grant));
-        same.map(|held| held.phone.address)
+        same.map(|binding| binding.phone.address)
     }
 
     /// The latest contact with the same account and user agent as the grant, preferring one at the
     /// grant's address.
     fn twin(&self, record: Id, grant: &Grant) -> Option<&Binding> {
-        let all = self
+        let contacts = self
             .bindings
             .range(contacts_of(record))
-            .map(|(_, held)| held);
-        all.filter(|held| held.phone.user_agent == grant.user_agent)
-            .max_by_key(|held| {
+            .map(|(_, binding)| binding);
+        contacts
+            .filter(|binding| binding.phone.user_agent == grant.user_agent)
+            .max_by_key(|binding| {
                 (
-                    held.phone.address.ip() == grant.address.ip(),
-                    held.refreshed_at,
+                    binding.phone.address.ip() == grant.address.ip(),
+                    binding.refreshed_at,
                 )
             })
     }
@@ -345,11 +353,11 @@ impl Phones {
     /// comes back from another port. `is_missed`: its office was gone.
     pub(super) fn grant(&mut self, record: Id, grant: Grant, is_missed: bool, now: Timestamp) {
         let key = (record, grant.contact);
-        let before = self
+        let previous = self
             .remove(key..=key, |_, _| true)
             .pop()
-            .map(|(_, held)| held);
-        let twin = before
+            .map(|(_, binding)| binding);
+        let twin = previous
             .clone()
             .or_else(|| self.twin(record, &grant).cloned());
         let Grant {
@@ -362,35 +370,36 @@ impl Phones {
         } = grant;
         let device = ids::device(record, &user_agent);
         let mut presence = Presence::new(now, connection.map(|port| (port, now)));
-        if let Some(held) = twin {
-            let since = held.come_back(&mut self.intermittent, is_missed, now);
-            if held.phone.address.ip() == address.ip() {
+        if let Some(binding) = twin {
+            let since = binding.come_back(&mut self.intermittent, is_missed, now);
+            if binding.phone.address.ip() == address.ip() {
                 presence.since = since;
             }
-            if held.phone.address == address {
-                presence.answers_checks = held.presence.is_responsive();
-                let kept = held
+            if binding.phone.address == address {
+                presence.answers_checks = binding.presence.is_responsive();
+                let kept_connection = binding
                     .presence
                     .connection
                     .filter(|(port, _)| Some(*port) == connection);
-                presence.connection = kept.or(presence.connection);
+                presence.connection = kept_connection.or(presence.connection);
             }
         }
-        let period = before.as_ref().map_or(0, |held| {
-            match now.since(held.refreshed_at).as_secs_f32().round() as u32 {
+        let period = previous.as_ref().map_or(0, |binding| {
+            match now.since(binding.refreshed_at).as_secs_f32().round() as u32 {
                 // A second sensor has seen the same response.
-                0 | 1 => held.period,
+                0 | 1 => binding.period,
                 seconds => seconds,
             }
         });
-        if before.is_none() {
+        if previous.is_none() {
             let mut is_first = true;
-            self.remove(contacts_of(record), |_, held| {
-                let is_same = held.device == device || held.phone.address.ip() == address.ip();
-                is_same && held.phone.until <= now && std::mem::take(&mut is_first)
+            self.remove(contacts_of(record), |_, binding| {
+                let is_same =
+                    binding.device == device || binding.phone.address.ip() == address.ip();
+                is_same && binding.phone.until <= now && std::mem::take(&mut is_first)
             });
-            for (_, held) in self.bindings.range_mut(contacts_of(record)) {
-                held.presence.is_left_out |= held.device == device;
+            for (_, binding) in self.bindings.range_mut(contacts_of(record)) {
+                binding.presence.is_left_out |= binding.device == device;
             }
         }
         let until = now.after(Duration::from_secs(seconds.min(MAX_SECONDS).into()));
@@ -423,9 +432,12 @@ impl Phones {
 
     /// The longest registration of those that have not run out, in seconds.
     pub(super) fn longest_registration(&self, now: Timestamp) -> Option<u32> {
-        let registered = self.bindings.values().filter(|held| now < held.phone.until);
+        let registered = self
+            .bindings
+            .values()
+            .filter(|binding| now < binding.phone.until);
         let longest = registered
-            .map(|held| held.phone.until.since(held.refreshed_at))
+            .map(|binding| binding.phone.until.since(binding.refreshed_at))
             .max()?;
         u32::try_from(longest.as_secs()).ok()
     }
@@ -434,17 +446,17 @@ impl Phones {
     /// Returns how many phones were present.
     pub(super) fn await_all(&mut self, at: Timestamp, next: Timestamp) -> u32 {
         let mut phones = 0;
-        for held in self
+        for binding in self
             .bindings
             .values_mut()
-            .filter(|held| !held.presence.is_left_out)
+            .filter(|binding| !binding.presence.is_left_out)
         {
-            let is_reachable = held
+            let is_reachable = binding
                 .presence
                 .unreachable_since(at)
                 .is_none_or(|since| at.since(since) < STOP_TAKES);
-            let was_there = held.is_awaited || (at < held.phone.until && is_reachable);
-            held.is_awaited = was_there && held.refreshed_at <= next;
+            let was_there = binding.is_awaited || (at < binding.phone.until && is_reachable);
+            binding.is_awaited = was_there && binding.refreshed_at <= next;
             phones += u32::from(was_there);
         }
         phones
@@ -454,25 +466,26 @@ impl Phones {
     /// was granted after `data_at` ends when the previous one did, and a first registration is
     /// lost. Short registrations are soon renewed anyway.
     pub(super) fn go_back_to(&mut self, data_at: Timestamp, began: Timestamp) {
-        let is_unknown = |held: &&mut Binding| {
-            held.is_awaited
-                && data_at < held.refreshed_at
-                && held.phone.until.since(held.refreshed_at) > PhonesBack::WAIT
+        let is_unknown = |binding: &&mut Binding| {
+            binding.is_awaited
+                && data_at < binding.refreshed_at
+                && binding.phone.until.since(binding.refreshed_at) > PhonesBack::WAIT
         };
-        for held in self.bindings.values_mut().filter(is_unknown) {
-            let period = Duration::from_secs(held.period.into());
+        for binding in self.bindings.values_mut().filter(is_unknown) {
+            let period = Duration::from_secs(binding.period.into());
             // A phone renews in the second half of its time, so the former registration had at
             // most one more period left.
-            let next = held.refreshed_at.after(period);
-            held.phone.until = held.phone.until.before(period).min(next);
-            held.is_lost = held.phone.until.after(JITTER) < next || held.phone.until <= began;
-            held.presence.is_exempted = true;
+            let next = binding.refreshed_at.after(period);
+            binding.phone.until = binding.phone.until.before(period).min(next);
+            binding.is_lost =
+                binding.phone.until.after(JITTER) < next || binding.phone.until <= began;
+            binding.presence.is_exempted = true;
         }
     }
 
     pub(super) fn await_none(&mut self) {
-        for held in self.bindings.values_mut() {
-            held.is_awaited = false;
+        for binding in self.bindings.values_mut() {
+            binding.is_awaited = false;
         }
     }
 
@@ -481,25 +494,26 @@ impl Phones {
     pub(super) fn awaited(&self, until: Timestamp) -> impl Iterator<Item = (IpAddr, bool)> {
         self.bindings
             .values()
-            .filter(|held| held.is_away())
-            .map(move |held| {
-                let is_due =
-                    held.is_connected || held.presence.answers_checks || held.phone.until <= until;
-                (held.phone.address.ip(), is_due)
+            .filter(|binding| binding.is_away())
+            .map(move |binding| {
+                let is_due = binding.is_connected
+                    || binding.presence.answers_checks
+                    || binding.phone.until <= until;
+                (binding.phone.address.ip(), is_due)
             })
     }
 
     /// Notes that this address has responded to a request of the system, so it can be called.
     pub(super) fn responded(&mut self, address: SocketAddr) {
-        self.change_at(address.ip(), Some(address.port()), |held, _| {
-            held.is_awaited &= held.is_lost
+        self.change_at(address.ip(), Some(address.port()), |binding, _| {
+            binding.is_awaited &= binding.is_lost
         });
     }
 
     /// Notes that the system has sent OPTIONS to this address.
     pub(super) fn checked(&mut self, address: SocketAddr, now: Timestamp) {
-        self.change_at(address.ip(), Some(address.port()), |held, _| {
-            held.presence.checked(now)
+        self.change_at(address.ip(), Some(address.port()), |binding, _| {
+            binding.presence.checked(now)
         });
     }
 
@@ -512,40 +526,49 @@ impl Phones {
         now: Timestamp,
     ) -> bool {
         let mut is_registered = false;
-        self.change_at(address.ip(), Some(address.port()), |held, intermittent| {
-            if now < held.phone.until {
-                held.presence.since = held.come_back(intermittent, is_missed, now);
-                held.presence.answered();
-                is_registered = true;
-            }
-        });
+        self.change_at(
+            address.ip(),
+            Some(address.port()),
+            |binding, intermittent| {
+                if now < binding.phone.until {
+                    binding.presence.since = binding.come_back(intermittent, is_missed, now);
+                    binding.presence.answered();
+                    is_registered = true;
+                }
+            },
+        );
         is_registered
     }
 
     /// Notes that the system has closed the connection between this address and its own port.
     pub(super) fn closed(&mut self, address: SocketAddr, port: u16, now: Timestamp) {
-        self.change_at(address.ip(), Some(address.port()), |held, _| {
-            held.presence.closed(port, now)
+        self.change_at(address.ip(), Some(address.port()), |binding, _| {
+            binding.presence.closed(port, now)
         });
     }
 
     /// Marks the phones whose OPTIONS have timed out. Call it only when all facts up to `now` have
     /// arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
-        for held in self.bindings.values_mut() {
-            held.presence.settle(now);
+        for binding in self.bindings.values_mut() {
+            binding.presence.settle(now);
         }
     }
 
     /// Assumes that the phones whose refresh was due while no sensor watched have refreshed.
     pub(super) fn bridge_gap(&mut self, from: Timestamp, to: Timestamp) {
-        for held in self.bindings.values_mut().filter(|held| held.period != 0) {
-            let period = Duration::from_secs(held.period.into());
-            let due = held.refreshed_at.after(period);
-            if from.before(JITTER) <= due && due <= to.after(JITTER) && due <= held.phone.until {
-                let missed = u32::try_from(to.since(due).as_secs()).unwrap_or(0) / held.period + 1;
-                held.refreshed_at = held.refreshed_at.after(period * missed);
-                held.phone.until = held.phone.until.after(period * missed);
+        for binding in self
+            .bindings
+            .values_mut()
+            .filter(|binding| binding.period != 0)
+        {
+            let period = Duration::from_secs(binding.period.into());
+            let due = binding.refreshed_at.after(period);
+            if from.before(JITTER) <= due && due <= to.after(JITTER) && due <= binding.phone.until {
+                let missed =
+                    u32::try_from(to.since(due).as_secs()).unwrap_or(0) / binding.period + 1;
+                binding.refreshed_at = binding.refreshed_at.after(period * missed);
+                binding.phone.until = binding.phone.until.after(period * missed);
             }
         }
     }
@@ -553,54 +576,56 @@ impl Phones {
     /// Exempts lapses between these times, in which no phone could refresh, or no sensor would have
     /// seen it.
     pub(super) fn exempt(&mut self, from: Timestamp, to: Timestamp) {
-        for held in self.bindings.values_mut() {
-            held.exempt(from, to);
+        for binding in self.bindings.values_mut() {
+            binding.exempt(from, to);
         }
     }
 
     /// Exempts the phones of this address, which cannot refresh, and whose answers may not reach
     /// the system.
     pub(super) fn exempt_at(&mut self, address: IpAddr, now: Timestamp) {
-        self.change_at(address, None, |held, _| {
-            held.exempt(now, now);
-            held.presence.bridge_gap();
+        self.change_at(address, None, |binding, _| {
+            binding.exempt(now, now);
+            binding.presence.bridge_gap();
         });
     }
 
     pub(super) fn presences(&mut self) -> impl Iterator<Item = &mut Presence> {
-        self.bindings.values_mut().map(|held| &mut held.presence)
+        self.bindings
+            .values_mut()
+            .map(|binding| &mut binding.presence)
     }
 
     /// Notes that the office at this address has moved, so the phones that are gone there are not
     /// missed.
     pub(super) fn leave_out(&mut self, address: IpAddr, now: Timestamp) {
-        self.change_at(address, None, |held, _| {
-            held.presence.is_left_out |= held.gone_since(now).is_some()
+        self.change_at(address, None, |binding, _| {
+            binding.presence.is_left_out |= binding.gone_since(now).is_some()
         });
     }
 
     /// Forgets the phones that were gone at this time. Registered ones stay, but are not missed.
     pub(super) fn dismiss(&mut self, at: Timestamp) {
-        self.remove(ALL, |_, held| held.phone.until <= at);
-        for held in self.bindings.values_mut() {
-            held.presence.is_left_out |= held.gone_since(at).is_some_and(|since| since <= at);
+        self.remove(ALL, |_, binding| binding.phone.until <= at);
+        for binding in self.bindings.values_mut() {
+            binding.presence.is_left_out |= binding.gone_since(at).is_some_and(|since| since <= at);
         }
     }
 
     /// Forgets the phones that have lapsed for at least this long, except those that are missed.
     pub(super) fn forget_lapsed(
         &mut self,
-        long: Duration,
+        min_lapse: Duration,
         is_missed: impl Fn(IpAddr) -> bool,
         now: Timestamp,
     ) {
-        let is_due = |held: &Binding| held.phone.until.after(long) <= now;
-        for ((record, _), held) in self.remove(ALL, |_, held| {
-            is_due(held) && !is_missed(held.phone.address.ip())
+        let is_due = |binding: &Binding| binding.phone.until.after(min_lapse) <= now;
+        for ((record, _), binding) in self.remove(ALL, |_, binding| {
+            is_due(binding) && !is_missed(binding.phone.address.ip())
         }) {
             self.intermittent.note(record, now);
-            if now.since(held.phone.until) >= NIGHT {
-                self.intermittent.note(held.device, now);
+            if now.since(binding.phone.until) >= NIGHT {
+                self.intermittent.note(binding.device, now);
             }
         }
         self.intermittent.sweep(now);
@@ -611,23 +636,27 @@ impl Phones {
         self.by_address.clear();
     }
 
-    /// Takes over the phones of a former host that have not registered here, up to `most` in all.
-    /// Returns false if some do not fit.
-    pub(super) fn merge(&mut self, former: Self, most: usize) -> bool {
+    /// Takes over the phones of a former host that have not registered here, up to `max_phones` in
+    /// all. Returns false if some do not fit.
+    pub(super) fn merge(&mut self, former: Self, max_phones: usize) -> bool {
         self.intermittent.merge(former.intermittent);
-        let seen = BTreeSet::from_iter(self.bindings.values().map(|held| held.device));
+        let seen = BTreeSet::from_iter(
+            self.bindings
+                .values()
+                .map(|former_binding| former_binding.device),
+        );
         let mut fits = true;
-        for (key, mut held) in former.bindings {
+        for (key, mut former_binding) in former.bindings {
             if let Some(binding) = self.bindings.get_mut(&key) {
-                if binding.phone.address == held.phone.address
-                    && held.gone_since(binding.refreshed_at).is_none()
+                if binding.phone.address == former_binding.phone.address
+                    && former_binding.gone_since(binding.refreshed_at).is_none()
                 {
-                    binding.presence.since = held.presence.since;
-                    binding.presence.answers_checks |= held.presence.answers_checks;
+                    binding.presence.since = former_binding.presence.since;
+                    binding.presence.answers_checks |= former_binding.presence.answers_checks;
                 }
-            } else if self.len() < most {
-                held.presence.is_left_out |= seen.contains(&held.device);
-                self.insert(key, held);
+            } else if self.len() < max_phones {
+                former_binding.presence.is_left_out |= seen.contains(&former_binding.device);
+                self.insert(key, former_binding);
             } else {
                 fits = false;
             }

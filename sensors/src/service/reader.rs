@@ -145,21 +145,24 @@ impl Reader {
         let (singles, networks): (Vec<IpNet>, Vec<IpNet>) = followed
             .iter()
             .partition(|network| network.prefix_len() == network.max_prefix_len());
-        let mut before = std::mem::take(&mut self.systems);
+        let mut old_systems = std::mem::take(&mut self.systems);
         for address in singles.iter().map(IpNet::addr) {
-            let known = || {
-                before
+            let existing_or_new = || {
+                old_systems
                     .remove(&address)
                     .unwrap_or(Followed::new(address, false))
             };
-            self.systems.entry(address).or_insert_with(known).is_member = false;
+            self.systems
+                .entry(address)
+                .or_insert_with(existing_or_new)
+                .is_member = false;
         }
-        before.retain(|address, system| {
+        old_systems.retain(|address, system| {
             system.is_member && networks.iter().any(|network| network.contains(address))
         });
-        self.members = before.len();
+        self.members = old_systems.len();
         self.networks = networks;
-        self.systems.append(&mut before);
+        self.systems.append(&mut old_systems);
     }
 
     #[inline(always)]
@@ -348,7 +351,7 @@ impl Reader {
             }
             self.note_called(transit, status, is_known_source());
         }
-        let opens = opening.is_some();
+        let opens_call = opening.is_some();
         let (step, is_provoked) = match (status, method) {
             (200..=299, b"REGISTER") => {
                 let is_connected = matches!(
@@ -372,8 +375,8 @@ impl Reader {
                 return;
             }
             (401 | 407, b"INVITE") => return,
-            (180..=189, b"INVITE") if opens => (CallStep::Ringing, false),
-            (200..=299, b"INVITE") if opens => (
+            (180..=189, b"INVITE") if opens_call => (CallStep::Ringing, false),
+            (200..=299, b"INVITE") if opens_call => (
                 CallStep::Answered {
                     timer: message.session_expires(),
                 },
@@ -398,7 +401,7 @@ impl Reader {
                 (
                     CallStep::Refused {
                         status,
-                        is_known: opens && is_known_source,
+                        is_known: opens_call && is_known_source,
                     },
                     !is_known_source,
                 )

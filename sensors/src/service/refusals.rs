@@ -33,14 +33,14 @@ impl Refusals {
     pub(super) fn refused(&mut self, party: Id, status: u16, now: Timestamp) {
         self.row.push_back((now, party));
         self.row.drain(..self.row.len().saturating_sub(ROW));
-        let has = |within: Duration, refusals: usize, parties: usize| {
+        let reaches_limit = |within: Duration, refusals: usize, parties: usize| {
             let recent = || self.row.iter().filter(|(at, _)| now.since(*at) <= within);
             refusals <= recent().count()
                 && parties <= BTreeSet::from_iter(recent().map(|refusal| refusal.1)).len()
         };
         if self.failure.is_some()
-            || has(BURST_WITHIN, BURST, BURST_PARTIES)
-            || has(Duration::MAX, ROW, ROW_PARTIES)
+            || reaches_limit(BURST_WITHIN, BURST, BURST_PARTIES)
+            || reaches_limit(Duration::MAX, ROW, ROW_PARTIES)
         {
             self.failure = Some(status);
         }

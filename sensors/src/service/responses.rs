@@ -54,25 +54,25 @@ impl Responses {
             requests: 1,
             is_singled_out: false,
         };
-        let held = self.ignored.entry(address).or_insert(new);
-        if now.since(held.last) >= APART {
-            held.last = now;
-            held.requests = held.requests.saturating_add(1);
+        let entry = self.ignored.entry(address).or_insert(new);
+        if now.since(entry.last) >= APART {
+            entry.last = now;
+            entry.requests = entry.requests.saturating_add(1);
             // A response in the same report may be the first after a total outage.
-            held.is_singled_out |= self
+            entry.is_singled_out |= self
                 .responded_at
-                .is_some_and(|at| held.first.after(APART) < at && at.after(APART) <= now);
+                .is_some_and(|at| entry.first.after(APART) < at && at.after(APART) <= now);
         }
     }
 
     /// Notes that the system has responded to this address. If the address was failing, a total
     /// outage is over.
     pub(super) fn responded(&mut self, address: IpAddr, has_phones: bool, now: Timestamp) {
-        let held = self.ignored.remove(&address);
-        if held.is_some_and(|held| held.fails() && !held.is_singled_out) {
+        let entry = self.ignored.remove(&address);
+        if entry.is_some_and(|entry| entry.fails() && !entry.is_singled_out) {
             self.ignored.retain(|_, other| other.is_singled_out);
         }
-        if has_phones || held.is_some() {
+        if has_phones || entry.is_some() {
             self.responded_at = Some(now);
         }
     }
@@ -84,38 +84,38 @@ impl Responses {
 
     /// Forgets requests that were not repeated, and a total outage after which others are served.
     pub(super) fn settle(&mut self, now: Timestamp) {
-        self.ignored.retain(|_, held| {
-            let is_over = !held.is_singled_out && Some(held.last) < self.responded_at;
-            now.since(held.last) < REPEATED_WITHIN || (held.fails() && !is_over)
+        self.ignored.retain(|_, entry| {
+            let is_over = !entry.is_singled_out && Some(entry.last) < self.responded_at;
+            now.since(entry.last) < REPEATED_WITHIN || (entry.fails() && !is_over)
         });
     }
 
     pub(super) fn failing(&self) -> impl Iterator<Item = IpAddr> {
         self.ignored
             .iter()
-            .filter(|(_, held)| held.fails())
+            .filter(|(_, entry)| entry.fails())
             .map(|(address, _)| *address)
     }
 
     /// Handles a gap in the capture, in which a response may have been missed.
     pub(super) fn bridge_gap(&mut self) {
-        self.ignored.retain(|_, held| held.fails());
+        self.ignored.retain(|_, entry| entry.fails());
     }
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {
-        self.ignored.retain(|_, held| at < held.last);
+        self.ignored.retain(|_, entry| at < entry.last);
     }
 
     /// Takes over the failures of a former host, except at the addresses that were served here.
     pub(super) fn merge(&mut self, former: Self, is_served: impl Fn(IpAddr) -> bool) {
         self.responded_at = self.responded_at.or(former.responded_at);
-        for (address, held) in former
+        for (address, entry) in former
             .ignored
             .into_iter()
             .filter(|(address, _)| !is_served(*address))
         {
             if self.ignored.len() < MAX_IGNORED {
-                self.ignored.insert(address, held);
+                self.ignored.insert(address, entry);
             }
         }
     }

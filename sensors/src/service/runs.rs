@@ -102,7 +102,7 @@ impl System {
         count.back += phones.saturating_sub(away);
     }
 
-    pub(super) fn sweep_runs(&mut self, is_roomy: bool, now: Timestamp) {
+    pub(super) fn sweep_runs(&mut self, has_spare_capacity: bool, now: Timestamp) {
         let mut used_before = Timestamp::ZERO;
         if let Run::Began { at, .. } = self.run {
             used_before = if now.since(at) >= DEAD_CONNECTIONS_LAST {
@@ -115,7 +115,7 @@ impl System {
                 self.phones.await_none();
             }
         }
-        let capacity = Connections::capacity(self.phones.len(), is_roomy);
+        let capacity = Connections::capacity(self.phones.len(), has_spare_capacity);
         self.connections.sweep(used_before, now, capacity, |peer| {
             self.phones.has_port(peer)
         });

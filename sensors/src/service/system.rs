@@ -99,13 +99,13 @@ impl System {
         self.phones.len() + self.calls.len()
     }
 
-    /// Applies an activity, and holds no more than `most` phones and legs afterwards. `is_roomy`:
-    /// the host has capacity for more connections.
+    /// Applies an activity, and holds no more than `max_entries` phones and legs afterwards.
+    /// `has_spare_capacity`: the host has capacity for more connections.
     pub(super) fn ingest(
         &mut self,
         activity: Activity,
-        most: usize,
-        is_roomy: bool,
+        max_entries: usize,
+        has_spare_capacity: bool,
         now: Timestamp,
     ) {
         let Activity {
@@ -126,7 +126,7 @@ impl System {
             self.completeness.reported(now);
         }
         for fact in facts.into_iter().take(MAX_REPORTED) {
-            let has_room = self.len() < most;
+            let has_room = self.len() < max_entries;
             match fact {
                 Fact::Registration(registration) => {
                     has_lost |= !self.register(*registration, has_room, now)
@@ -144,9 +144,9 @@ impl System {
             }
         }
         self.ingest_peers(&peers, now);
-        let max_connections = self
-            .owner
-            .map_or(0, |_| Connections::capacity(self.phones.len(), is_roomy));
+        let max_connections = self.owner.map_or(0, |_| {
+            Connections::capacity(self.phones.len(), has_spare_capacity)
+        });
         for (ends, sent) in connections.into_iter().take(MAX_SEGMENTS) {
             self.connections.ingest(ends, sent, max_connections, now);
         }
@@ -235,10 +235,10 @@ impl System {
 
     /// Forgets all phones and calls, and returns how many there were. Failures stay.
     pub(super) fn give_up(&mut self, now: Timestamp) -> usize {
-        let held = self.len();
+        let entries_before = self.len();
         self.phones.forget_all();
         self.lose(now, now);
-        held - self.len()
+        entries_before - self.len()
     }
 
     /// Notes that the system's run had ended by this time.
@@ -260,17 +260,18 @@ impl System {
         self.is_stopped = true;
     }
 
-    /// Merges the state from the server's former host, adding at most `room` phones and call legs.
-    pub(super) fn merge(&mut self, former: Self, room: usize, now: Timestamp) {
+    /// Merges the state from the server's former host, adding at most `free_slots` phones and call
+    /// legs.
+    pub(super) fn merge(&mut self, former: Self, free_slots: usize, now: Timestamp) {
         let before = self.len();
         let is_same_run = !matches!(former.run, Run::Ended { .. });
         self.run = former.run;
         self.calls_cut = former.calls_cut;
         self.calls.merge(
             former.calls,
-            room.min(MAX_LEGS.saturating_sub(self.calls.len())),
+            free_slots.min(MAX_LEGS.saturating_sub(self.calls.len())),
         );
-        let room = room - (self.len() - before);
+        let free_slots = free_slots - (self.len() - before);
         let present = Vec::from_iter(self.phones.present(now));
         self.responses
             .merge(former.responses, |address| self.phones.has_address(address));
@@ -280,10 +281,10 @@ impl System {
         self.carriers.merge(former.carriers);
         self.trunks.merge(former.trunks);
         self.offices.merge(former.offices);
-        if !self
-            .phones
-            .merge(former.phones, MAX_PHONES.min(self.phones.len() + room))
-        {
+        if !self.phones.merge(
+            former.phones,
+            MAX_PHONES.min(self.phones.len() + free_slots),
+        ) {
             self.completeness.lose(now);
         }
         self.merge_connections(former.connections, is_same_run, now);
@@ -317,8 +318,8 @@ impl System {
         );
     }
 
-    pub(super) fn sweep(&mut self, is_roomy: bool, now: Timestamp) {
-        self.sweep_runs(is_roomy, now);
+    pub(super) fn sweep(&mut self, has_spare_capacity: bool, now: Timestamp) {
+        self.sweep_runs(has_spare_capacity, now);
         self.phones
             .forget_lapsed(LAPSED_LASTS, |address| self.offices.misses(address), now);
         self.calls.sweep(now);

@@ -92,10 +92,10 @@ impl Tracker {
             .iter()
             .map(|server| (server.id, server.customer.clone()))
             .collect();
-        let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
+        let watched_since = BTreeMap::from_iter(std::mem::take(&mut self.named));
         self.named = named
             .iter()
-            .map(|network| (*network, *before.get(network).unwrap_or(&now)))
+            .map(|network| (*network, *watched_since.get(network).unwrap_or(&now)))
             .collect();
         let owned = servers.iter().flat_map(|server| {
             server
@@ -109,12 +109,12 @@ impl Tracker {
             Some(server) => system.owner == Some(server.id),
             None => system.owner.is_none() && named.iter().any(|network| network.contains(address)),
         };
-        let gone = self
+        let removed = self
             .systems
             .extract_if(.., |address, system| !stays(address, system));
-        let gone = gone.filter(|(_, system)| system.owner.is_some());
+        let removed = removed.filter(|(_, system)| system.owner.is_some());
         self.departed
-            .extend(gone.map(|(address, system)| (address, (self.heard_at, system))));
+            .extend(removed.map(|(address, system)| (address, (self.heard_at, system))));
         self.has_changed |= self.systems.len() != count;
         for (address, server) in owners {
             let is_new = server
@@ -128,13 +128,16 @@ impl Tracker {
     /// The system at this address. A named system is added when it is first seen.
     fn enter(&mut self, address: IpAddr) -> Option<&mut System> {
         if !self.systems.contains_key(&address) {
-            let around = || {
+            let containing = || {
                 self.named
                     .iter()
                     .filter(|(network, _)| network.contains(&address))
             };
-            let since = around().map(|(_, since)| *since).min()?.max(self.began_at);
-            let is_single = around().any(|(network, _)| *network == IpNet::from(address));
+            let since = containing()
+                .map(|(_, since)| *since)
+                .min()?
+                .max(self.began_at);
+            let is_single = containing().any(|(network, _)| *network == IpNet::from(address));
             let count = self
                 .systems
                 .values()
@@ -151,26 +154,26 @@ impl Tracker {
     /// Applies a sensor's report. An empty one shows that the sensor is watching.
     pub fn ingest(&mut self, activities: Vec<Activity>, now: Timestamp) {
         self.resume(now);
-        let mut held: usize = self.systems.values().map(System::len).sum();
+        let mut entries: usize = self.systems.values().map(System::len).sum();
         let mut connections = self.connections();
         for activity in activities {
             let changes = activity.changes();
             self.has_changed |= changes != 0;
-            if held + changes > MAX_HELD {
-                held -= self.free_slots_for(activity.system, changes, now);
+            if entries + changes > MAX_HELD {
+                entries -= self.free_slots_for(activity.system, changes, now);
             }
             let Some(system) = self.enter(activity.system) else {
                 continue;
             };
-            held -= system.len();
+            entries -= system.len();
             let before = system.connections.len();
             system.ingest(
                 activity,
-                MAX_HELD.saturating_sub(held),
+                MAX_HELD.saturating_sub(entries),
                 connections < MAX_CONNECTIONS,
                 now,
             );
-            held += system.len();
+            entries += system.len();
             let after = system.connections.len();
             connections = (connections + after).saturating_sub(before);
             self.has_changed |= before < after;
@@ -204,14 +207,16 @@ impl Tracker {
             .unwrap_or(0);
         let largest = shares
             .into_iter()
-            .max_by_key(|(_, held)| *held)
-            .filter(|(_, held)| requester_share + wanted < *held);
-        let Some((loser, _)) = largest else { return 0 };
-        let of_loser = self
+            .max_by_key(|(_, entries)| *entries)
+            .filter(|(_, entries)| requester_share + wanted < *entries);
+        let Some((largest_customer, _)) = largest else {
+            return 0;
+        };
+        let its_systems = self
             .systems
             .values_mut()
-            .filter(|system| customer_of(system) == loser);
-        of_loser
+            .filter(|system| customer_of(system) == largest_customer);
+        its_systems
             .max_by_key(|system| system.len())
             .map_or(0, |system| system.give_up(now))
     }
@@ -245,9 +250,9 @@ impl Tracker {
 
     fn sweep(&mut self, now: Timestamp) {
         self.swept_at = now;
-        let is_roomy = self.connections() < MAX_CONNECTIONS;
+        let has_spare_capacity = self.connections() < MAX_CONNECTIONS;
         for system in self.systems.values_mut() {
-            system.sweep(is_roomy, now);
+            system.sweep(has_spare_capacity, now);
         }
         self.departed
             .retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_LAST);
@@ -405,10 +410,10 @@ impl Tracker {
     }
 
     /// The registered phones of all systems. The list is empty unless phones were imported from
-    /// another host since the call that set `known`, because sensors see all other registrations
-    /// themselves.
-    pub fn registered(&self, known: &mut Option<u64>, now: Timestamp) -> Vec<Registered> {
-        if known.replace(self.imports) == Some(self.imports) {
+    /// another host since the call that set `seen_imports`, because sensors see all other
+    /// registrations themselves.
+    pub fn registered(&self, seen_imports: &mut Option<u64>, now: Timestamp) -> Vec<Registered> {
+        if seen_imports.replace(self.imports) == Some(self.imports) {
             return Vec::new();
         }
         let phones = self
@@ -436,13 +441,13 @@ impl Tracker {
     pub fn summary(&self, addresses: &[IpAddr], now: Timestamp) -> Summary {
         let mut summary = Summary::default();
         let mut tally = Tally::default();
-        let mut live = Vec::new();
-        let all = || self.systems_at(addresses);
-        for system in all() {
+        let mut registered_addresses = Vec::new();
+        let systems = || self.systems_at(addresses);
+        for system in systems() {
             for phone in system.phones.iter(now) {
                 summary.sources.push(phone.address);
                 if now < phone.until {
-                    live.push(phone.address.ip());
+                    registered_addresses.push(phone.address.ip());
                     summary.unreachable += u32::from(phone.is_unreachable);
                 }
             }
@@ -454,28 +459,28 @@ impl Tracker {
         summary.trunks.sort_by(|one, other| {
             (&one.registrar, &one.account).cmp(&(&other.registrar, &other.account))
         });
-        summary.served = all().filter_map(|system| system.served).max();
-        summary.known_phones = count(live.len());
-        summary.longest_registration = all()
+        summary.served = systems().filter_map(|system| system.served).max();
+        summary.known_phones = count(registered_addresses.len());
+        summary.longest_registration = systems()
             .filter_map(|system| system.phones.longest_registration(now))
             .max();
         if !self.is_current(now) {
             return summary;
         }
         summary.back = self.phones_back(addresses, now);
-        for system in all() {
+        for system in systems() {
             system.add_outcomes(&mut summary.outcomes, now);
         }
-        if all().any(|system| system.completeness.is_partial(now)) {
+        if systems().any(|system| system.completeness.is_partial(now)) {
             return summary;
         }
         // An address that has never served has nothing to wait for.
-        let serving = || all().filter(|system| system.served.is_some());
+        let serving = || systems().filter(|system| system.served.is_some());
         if summary.served.is_some() && serving().all(|system| system.completeness.has_waited(now)) {
             summary.phones = Some(summary.known_phones);
-            live.sort_unstable();
-            live.dedup();
-            summary.addresses = Some(count(live.len()));
+            registered_addresses.sort_unstable();
+            registered_addresses.dedup();
+            summary.addresses = Some(count(registered_addresses.len()));
         }
         if summary.served.is_some() && serving().all(|system| system.completeness.knows_calls(now))
         {

@@ -79,11 +79,14 @@ impl Trunks {
         if self.held.len() < MAX_TRUNKS || self.held.contains_key(&id) {
             return true;
         }
-        let sound = self.held.iter().filter(|(_, held)| held.fault().is_none());
-        let spare = sound
-            .min_by_key(|(_, held)| (held.refusal.is_some(), held.asked_at))
+        let healthy = self
+            .held
+            .iter()
+            .filter(|(_, trunk)| trunk.fault().is_none());
+        let evicted = healthy
+            .min_by_key(|(_, trunk)| (trunk.refusal.is_some(), trunk.asked_at))
             .map(|(id, _)| *id);
-        spare.is_some_and(|spare| self.held.remove(&spare).is_some())
+        evicted.is_some_and(|evicted| self.held.remove(&evicted).is_some())
     }
 
     pub(super) fn step(&mut self, id: Id, step: TrunkStep, now: Timestamp) {
@@ -92,7 +95,7 @@ impl Trunks {
                 if !self.make_room(id) {
                     return;
                 }
-                let held = self.held.entry(id).or_insert(Held {
+                let trunk = self.held.entry(id).or_insert(Held {
                     registrar,
                     account: account.clone(),
                     state: None,
@@ -102,25 +105,25 @@ impl Trunks {
                     lasts: Duration::ZERO,
                     until: now,
                 });
-                held.waits_since.get_or_insert(now);
-                held.asked_at = now;
-                held.account = account;
+                trunk.waits_since.get_or_insert(now);
+                trunk.asked_at = now;
+                trunk.account = account;
                 self.withdrawn.remove(&id);
             }
             TrunkStep::Refused { status } => {
-                let Some(held) = self.held.get_mut(&id) else {
+                let Some(trunk) = self.held.get_mut(&id) else {
                     return;
                 };
-                held.waits_since = None;
-                held.refusal = Some((status, held.refusal.map_or(now, |(_, first)| first)));
+                trunk.waits_since = None;
+                trunk.refusal = Some((status, trunk.refusal.map_or(now, |(_, first)| first)));
             }
             TrunkStep::Accepted { seconds } => {
-                let Some(held) = self.held.get_mut(&id) else {
+                let Some(trunk) = self.held.get_mut(&id) else {
                     return;
                 };
-                held.enter(TrunkState::Registered, now);
-                held.lasts = Duration::from_secs(seconds.into());
-                held.until = now.after(held.lasts);
+                trunk.enter(TrunkState::Registered, now);
+                trunk.lasts = Duration::from_secs(seconds.into());
+                trunk.until = now.after(trunk.lasts);
             }
             TrunkStep::Withdrawn => {
                 self.held.remove(&id);
@@ -135,16 +138,18 @@ impl Trunks {
     /// Evaluates the attempts that have timed out. Call it only when all facts up to `now` have
     /// arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
-        for held in self.held.values_mut() {
-            match (held.waits_since, held.refusal) {
+        for trunk in self.held.values_mut() {
+            match (trunk.waits_since, trunk.refusal) {
                 (Some(since), _) if now.since(since) >= RESPONSE_TIMEOUT => {
-                    held.enter(TrunkState::Unanswered, since)
+                    trunk.enter(TrunkState::Unanswered, since)
                 }
                 (None, Some((status, since))) if now.since(since) >= GRACE => {
-                    held.enter(TrunkState::Refused(status), since);
+                    trunk.enter(TrunkState::Refused(status), since);
                 }
-                (None, None) if held.is_registered() && now.since(held.until) >= RENEWED_WITHIN => {
-                    held.enter(TrunkState::Expired, held.until);
+                (None, None)
+                    if trunk.is_registered() && now.since(trunk.until) >= RENEWED_WITHIN =>
+                {
+                    trunk.enter(TrunkState::Expired, trunk.until);
                 }
                 _ => {}
             }
@@ -154,65 +159,65 @@ impl Trunks {
     /// Handles a gap in the capture. Open attempts have no known outcome, and a registration may
     /// just have been renewed.
     pub(super) fn bridge_gap(&mut self, now: Timestamp) {
-        for held in self.held.values_mut() {
-            held.waits_since = None;
-            held.refusal = None;
-            held.until = held.until.max(now.after(held.lasts));
+        for trunk in self.held.values_mut() {
+            trunk.waits_since = None;
+            trunk.refusal = None;
+            trunk.until = trunk.until.max(now.after(trunk.lasts));
         }
     }
 
     /// Handles a restart, after which the attempts of the former run get no response. The start is
     /// noticed late, so an attempt just before it may belong to the new run.
     pub(super) fn restarted(&mut self, now: Timestamp) {
-        for held in self
+        for trunk in self
             .held
             .values_mut()
-            .filter(|held| now.since(held.asked_at) > GRACE)
+            .filter(|trunk| now.since(trunk.asked_at) > GRACE)
         {
-            held.waits_since = None;
+            trunk.waits_since = None;
         }
     }
 
     /// Gives a system that is not running time to register once it has started.
     pub(super) fn postpone(&mut self, now: Timestamp) {
-        for held in self.held.values_mut() {
-            held.until = held.until.max(now.after(STARTS_WITHIN));
+        for trunk in self.held.values_mut() {
+            trunk.until = trunk.until.max(now.after(STARTS_WITHIN));
         }
     }
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {
         let is_new =
-            |held: &Held| at < held.asked_at || held.state.is_some_and(|(_, since)| at < since);
+            |trunk: &Held| at < trunk.asked_at || trunk.state.is_some_and(|(_, since)| at < since);
         self.held
-            .retain(|_, held| held.fault().is_none() || is_new(held));
+            .retain(|_, trunk| trunk.fault().is_none() || is_new(trunk));
     }
 
     /// Takes over the trunks of a former host that have had no outcome here.
     pub(super) fn merge(&mut self, former: Self) {
-        for (id, held) in former.held {
-            if let Some(rules) = self.held.get_mut(&id) {
-                if rules.state.is_none() {
-                    rules.state = held.state;
-                    rules.lasts = held.lasts;
-                    rules.until = held.until;
+        for (id, former_trunk) in former.held {
+            if let Some(trunk) = self.held.get_mut(&id) {
+                if trunk.state.is_none() {
+                    trunk.state = former_trunk.state;
+                    trunk.lasts = former_trunk.lasts;
+                    trunk.until = former_trunk.until;
                 }
             } else if !self.withdrawn.contains(&id) && self.make_room(id) {
-                self.held.insert(id, held);
+                self.held.insert(id, former_trunk);
             }
         }
-        let room = MAX_TRUNKS.saturating_sub(self.withdrawn.len());
+        let free_slots = MAX_TRUNKS.saturating_sub(self.withdrawn.len());
         self.withdrawn
-            .extend(former.withdrawn.into_iter().take(room));
+            .extend(former.withdrawn.into_iter().take(free_slots));
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = Trunk> {
-        self.held.values().filter_map(|held| {
-            let (state, since) = held.state?;
+        self.held.values().filter_map(|trunk| {
+            let (state, since) = trunk.state?;
             let tried_at =
-                (held.waits_since.is_none() && held.refusal.is_none()).then_some(held.asked_at);
+                (trunk.waits_since.is_none() && trunk.refusal.is_none()).then_some(trunk.asked_at);
             Some(Trunk {
-                registrar: held.registrar.clone(),
-                account: held.account.clone(),
+                registrar: trunk.registrar.clone(),
+                account: trunk.account.clone(),
                 state,
                 since,
                 tried_at,
@@ -221,10 +226,10 @@ impl Trunks {
     }
 
     pub(super) fn outcome(&self) -> Outcome<Vec<CarrierFailure>> {
-        let failure = |held: &Held| {
+        let failure = |trunk: &Held| {
             Some(CarrierFailure {
-                carrier: held.registrar.clone(),
-                how: held.fault()?,
+                carrier: trunk.registrar.clone(),
+                how: trunk.fault()?,
             })
         };
         let mut failures = Vec::from_iter(self.held.values().filter_map(failure));

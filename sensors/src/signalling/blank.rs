@@ -114,7 +114,7 @@ fn blank_user(uri: &mut [u8]) -> Option<()> {
     let scheme = |start| {
         SCHEMES
             .into_iter()
-            .find(|scheme| uri.get(start..).is_some_and(|items| begins(items, scheme)))
+            .find(|scheme| uri.get(start..).is_some_and(|rest| begins(rest, scheme)))
     };
     let (start, scheme) = (0..uri.len()).find_map(|start| Some((start, scheme(start)?)))?;
     let is_url = scheme == "://";
@@ -148,7 +148,7 @@ fn blank_around_sdp(body: &mut [u8]) {
     let mut is_sdp = false;
     for line in body.split_mut(|byte| *byte == b'\n') {
         is_sdp = line.trim_ascii() == b"v=0" || (is_sdp && line.get(1) == Some(&b'='));
-        let kept = if !is_sdp {
+        let kept_length = if !is_sdp {
             if begins(line, "--") || begins(line, "content-") {
                 line.len()
             } else {
@@ -165,7 +165,7 @@ fn blank_around_sdp(body: &mut [u8]) {
                 .find(|key| begins(line, key))
                 .map_or(line.len(), |key| key.len())
         };
-        blank(line.get_mut(kept..).unwrap_or_default());
+        blank(line.get_mut(kept_length..).unwrap_or_default());
     }
 }
 
@@ -178,8 +178,8 @@ fn blank(bytes: &mut [u8]) {
     }
 }
 
-fn split(bytes: &mut [u8], at: u8) -> Option<(&[u8], &mut [u8])> {
-    let (before, rest) = bytes.split_at_mut(bytes.iter().position(|byte| *byte == at)?);
+fn split(bytes: &mut [u8], separator: u8) -> Option<(&[u8], &mut [u8])> {
+    let (before, rest) = bytes.split_at_mut(bytes.iter().position(|byte| *byte == separator)?);
     Some((before.trim_ascii(), rest.get_mut(1..)?))
 }
 
@@ -245,10 +245,12 @@ mod tests {
             ),
         ] {
             let message = format!("INVITE sip:1@pbx SIP/2.0\r\n{rest}");
-            let left = blanked(message.as_bytes(), may_have_sdp);
+            let blanked_text = blanked(message.as_bytes(), may_have_sdp);
             assert!(
-                !left.contains("SECRET") && left.contains("kept") && left.len() == message.len(),
-                "{left}"
+                !blanked_text.contains("SECRET")
+                    && blanked_text.contains("kept")
+                    && blanked_text.len() == message.len(),
+                "{blanked_text}"
             );
         }
     }

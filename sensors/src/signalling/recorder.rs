@@ -67,13 +67,13 @@ impl Failures {
             .iter_mut()
             .zip([pair, (system, system)])
             .zip(FAILURES)
-            .all(|((table, key), most)| {
+            .all(|((table, key), limit)| {
                 let known = table
                     .get(&key)
                     .filter(|(since, _)| now.since(*since) < FAILURES_WITHIN);
                 let (since, count) = known.copied().unwrap_or((now, 0));
                 table.insert(key, (since, count.saturating_add(1)));
-                count < most
+                count < limit
             })
     }
 }
@@ -132,10 +132,10 @@ impl Recorder {
         let (Some(cseq), pair) = (message.cseq(), (hop.system.ip(), hop.peer.ip())) else {
             return;
         };
-        let opens = matches!(cseq.method, b"INVITE" | b"REGISTER");
-        let accepts = hop.is_sent
+        let is_invite_or_register = matches!(cseq.method, b"INVITE" | b"REGISTER");
+        let accepts_peer = hop.is_sent
             && match message.status() {
-                Some(status) => opens && (180..300).contains(&status),
+                Some(status) => is_invite_or_register && (180..300).contains(&status),
                 None => !is_known && (cseq.method == b"INVITE" || !is_relayed(message)),
             };
         let is_peer = || {
@@ -143,11 +143,12 @@ impl Recorder {
                 .get(&pair)
                 .is_some_and(|seen| now.since(*seen) < PEER_LASTS)
         };
-        let is_peer = is_known || accepts || is_peer();
+        let is_peer = is_known || accepts_peer || is_peer();
         if is_peer && !is_known && hop.is_sent {
             self.peers.insert(pair, now);
         }
-        if cseq.method == b"OPTIONS" || !(is_peer || opens || cseq.method == b"ACK") {
+        if cseq.method == b"OPTIONS" || !(is_peer || is_invite_or_register || cseq.method == b"ACK")
+        {
             return;
         }
         let id = (
@@ -234,12 +235,12 @@ impl Recorder {
             self.spent = BTreeMap::new();
             self.spent_in_all = 0;
         }
-        let [of_calls, of_others] = self.spent.entry(hop.system.ip()).or_default();
+        let [spent_on_calls, spent_on_others] = self.spent.entry(hop.system.ip()).or_default();
         let (spent, budget) = match method {
             b"INVITE" | b"ACK" | b"BYE" | b"CANCEL" | b"UPDATE" | b"PRACK" => {
-                (of_calls, BUDGETS[0])
+                (spent_on_calls, BUDGETS[0])
             }
-            _ => (of_others, BUDGETS[1]),
+            _ => (spent_on_others, BUDGETS[1]),
         };
         let budget = if self.spent_in_all < BUDGET_IN_ALL {
             budget

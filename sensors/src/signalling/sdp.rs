@@ -49,20 +49,23 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
     let [
         mut has_media,
         mut is_skipping,
-        mut is_held,
+        mut is_on_hold,
         mut has_no_address,
     ] = [false; 4];
     let lines = body.split(|byte| *byte == b'\n').take(MAX_LINES);
     for (kind, value) in
         lines.filter_map(|line| std::str::from_utf8(line).ok()?.trim().split_once('='))
     {
-        let mut words = value.split([' ', '/']).filter(|word| !word.is_empty());
-        match (kind, words.next().unwrap_or_default()) {
+        let mut fields = value.split([' ', '/']).filter(|word| !word.is_empty());
+        match (kind, fields.next().unwrap_or_default()) {
             ("m", name) => {
-                let port = words.next().and_then(|port| port.parse().ok()).unwrap_or(0);
+                let port = fields
+                    .next()
+                    .and_then(|port| port.parse().ok())
+                    .unwrap_or(0);
                 has_media = true;
                 is_skipping = name != "audio" || port == 0 || media.address.port() != 0;
-                is_held |= name == "image" && port != 0;
+                is_on_hold |= name == "image" && port != 0;
                 if !is_skipping {
                     media.address.set_port(port);
                     media.is_encrypted |= value.contains("SAVP");
@@ -70,7 +73,7 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
             }
             _ if is_skipping => {}
             ("c", _) => {
-                if let Some(address) = words
+                if let Some(address) = fields
                     .nth(1)
                     .and_then(|address| address.parse::<IpAddr>().ok())
                 {
@@ -78,31 +81,31 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
                     has_no_address = address.is_unspecified();
                 }
             }
-            ("a", way @ ("sendrecv" | "sendonly" | "recvonly" | "inactive")) => {
-                media.is_two_way = way == "sendrecv"
+            ("a", direction @ ("sendrecv" | "sendonly" | "recvonly" | "inactive")) => {
+                media.is_two_way = direction == "sendrecv"
             }
             ("a", name) if name.starts_with("crypto:") => media.is_encrypted = true,
             ("a", name) if media.codecs.len() < MAX_CODECS => {
-                media.codecs.extend(codec(name, words))
+                media.codecs.extend(codec(name, fields))
             }
             _ => {}
         }
     }
-    is_held |= has_no_address && media.address.port() != DISCARD_PORT;
-    media.is_two_way &= !is_held && media.address.port() != 0;
+    is_on_hold |= has_no_address && media.address.port() != DISCARD_PORT;
+    media.is_two_way &= !is_on_hold && media.address.port() != 0;
     has_media.then_some(media)
 }
 
-fn codec<'a>(attribute: &str, mut words: impl Iterator<Item = &'a str>) -> Option<Codec> {
+fn codec<'a>(attribute: &str, mut fields: impl Iterator<Item = &'a str>) -> Option<Codec> {
     Some(Codec {
         payload_type: attribute.strip_prefix("rtpmap:")?.parse().ok()?,
-        name: words
+        name: fields
             .next()?
             .chars()
             .filter(char::is_ascii_graphic)
             .take(MAX_CODEC_NAME)
             .collect(),
-        clock_rate: words.next()?.parse().ok()?,
+        clock_rate: fields.next()?.parse().ok()?,
     })
 }
 

@@ -57,8 +57,8 @@ pub(super) struct Half {
 
 impl Connection {
     pub(super) fn held(&self) -> usize {
-        let of = |half: &Half| half.order.held() + half.framer.held();
-        of(&self.low) + of(&self.high)
+        let buffered_bytes = |half: &Half| half.order.held() + half.framer.held();
+        buffered_bytes(&self.low) + buffered_bytes(&self.high)
     }
 
     pub(super) const fn is_proven(&self) -> bool {
@@ -128,13 +128,13 @@ impl Connection {
         let (client_half, other) = self.halves_mut(client);
         let records = client_half.framer.tls()?;
         let is_proven = client_half.is_proven;
-        let has_alert = other
+        let server_has_alert = other
             .framer
             .tls()
             .is_some_and(|records| records.has_fatal_alert());
         let has_data = records.has_data();
-        let has_failed = has_alert || records.has_fatal_alert();
-        let is_refused_by_client = records.has_fatal_alert() && !has_alert;
+        let has_failed = server_has_alert || records.has_fatal_alert();
+        let is_refused_by_client = records.has_fatal_alert() && !server_has_alert;
         let is_reported = std::mem::replace(&mut self.is_tls_reported, true);
         let client = end(ends, client);
         let server = end(ends, server);

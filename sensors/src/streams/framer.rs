@@ -155,15 +155,15 @@ impl Framer {
     /// The next part of the stream. `is_over` says that no more bytes follow.
     pub(super) fn take(&mut self, is_over: bool) -> Option<Framed> {
         loop {
-            let looked = match &self.reading {
+            let progress = match &self.reading {
                 Reading::Start => self.read_start(is_over),
                 Reading::Sip => return self.take_message(),
                 Reading::Frames(_) | Reading::Tls(_) | Reading::Ignored => return self.follow(),
             };
-            match looked {
+            match progress {
                 Progress::Wait => return None,
                 Progress::Again => {}
-                Progress::Framed(cut) => return Some(cut),
+                Progress::Framed(framed) => return Some(framed),
             }
         }
     }
@@ -409,10 +409,10 @@ impl Framer {
             return Some(header + body);
         }
         // Only the header is read. The body is skipped, as far as it is buffered and as it arrives.
-        let here = self.rest().len().saturating_sub(header).min(body);
+        let buffered_body = self.rest().len().saturating_sub(header).min(body);
         self.buffer
-            .drain(self.read + header..self.read + header + here);
-        self.skipped = body - here;
+            .drain(self.read + header..self.read + header + buffered_body);
+        self.skipped = body - buffered_body;
         Some(header)
     }
 
@@ -432,9 +432,9 @@ impl Framer {
         let rest = rest.get(..limit).unwrap_or(rest);
         let from = self.scanned.saturating_sub(3);
         // Kamailio also takes lines that end without a carriage return.
-        let end = (from..rest.len()).find_map(|at| match rest.get(at..)? {
-            [b'\n', b'\n', ..] => Some(at + 2),
-            [b'\n', b'\r', b'\n', ..] => Some(at + 3),
+        let end = (from..rest.len()).find_map(|index| match rest.get(index..)? {
+            [b'\n', b'\n', ..] => Some(index + 2),
+            [b'\n', b'\r', b'\n', ..] => Some(index + 3),
             _ => None,
         });
         if end.is_none() {

@@ -166,7 +166,7 @@ fn known_source_that_he_gets_himself_buys_fifty() {
             ..ask(method, 0, "trial")
         }
     }
-    let ways: [(&str, Scenario); 4] = [
+    let scenarios: [(&str, Scenario); 4] = [
         ("one account", |wire| {
             ask("REGISTER", 7_000, "trial").attempt(wire, 200)
         }),
@@ -192,9 +192,9 @@ fn known_source_that_he_gets_himself_buys_fifty() {
             asked_by(wire, "198.51.100.99:5060".parse().unwrap(), "REGISTER").attempt(wire, 200);
         }),
     ];
-    for (name, way) in ways {
+    for (name, scenario) in scenarios {
         let mut wire = line();
-        way(&mut wire);
+        scenario(&mut wire);
         assert_eq!(guesses(&mut wire, from_new_ports), 50, "{name}");
     }
 }
@@ -259,17 +259,17 @@ fn his_own_success_with_the_same_branch_clears_no_guess() {
     let mut wire = line();
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
     let count = guesses(&mut wire, |wire, number| {
-        let both = [(31.to_string(), 401), ("trial".to_owned(), 200)].map(|(user, status)| {
+        let attempts = [(31.to_string(), 401), ("trial".to_owned(), 200)].map(|(user, status)| {
             (
                 ask("REGISTER", 10_000 + number, user).challenged(wire),
                 status,
             )
         });
         let branch = 900_000 + u64::from(number);
-        for (request, _) in &both {
+        for (request, _) in &attempts {
             request.request(wire, branch);
         }
-        for (request, status) in &both {
+        for (request, status) in &attempts {
             request.respond(wire, branch, *status);
         }
     });
@@ -434,10 +434,10 @@ fn a_registered_source_that_walks_the_users_loses_its_port() {
 #[test]
 fn a_slow_scan_is_no_monitoring() {
     let mut wire = line();
-    for last in 100..112 {
+    for last_octet in 100..112 {
         let number = wire.fresh();
         RequestSpec {
-            to: SocketAddrV4::new([198, 51, 100, last].into(), 5060),
+            to: SocketAddrV4::new([198, 51, 100, last_octet].into(), 5060),
             ..ask("OPTIONS", 7_000, "x")
         }
         .request(&mut wire, number);

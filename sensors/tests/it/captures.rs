@@ -20,7 +20,7 @@ fn verdicts_on_live_captures_agree_with_the_truth() {
         return;
     };
     let mut played: BTreeMap<String, Played> = BTreeMap::new();
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     let mut table = Confusion::default();
     for row in rows(&folder.join("TRUTH.tsv")) {
         let played = played
@@ -34,13 +34,13 @@ fn verdicts_on_live_captures_agree_with_the_truth() {
         );
         let verdicts: Vec<&Verdict> = of_source(played, &row.source);
         table.note(&row, &verdicts);
-        wrong.extend(
+        mismatches.extend(
             disagreements(&row, &verdicts)
-                .map(|what| format!("{} {}: {what}", row.file, row.source)),
+                .map(|mismatch| format!("{} {}: {mismatch}", row.file, row.source)),
         );
     }
     eprintln!("{table}");
-    assert_eq!(wrong, Vec::<String>::new());
+    assert_eq!(mismatches, Vec::<String>::new());
     assert_eq!(
         (table.honest.1, table.wanted.0),
         (0, 0),
@@ -137,15 +137,17 @@ fn disagreements(row: &Row, verdicts: &[&Verdict]) -> impl Iterator<Item = Strin
     let is_blocked_agent = ["friendly-scanner", "sipsak", "Elite"]
         .iter()
         .any(|name| row.agent.starts_with(name));
-    let at_once = first.map(|verdict| verdict.packet);
-    let slow =
-        (row.must_detect && is_blocked_agent && at_once.is_some() && at_once != row.first_offence)
-            .then(|| {
-                format!(
-                    "agent seen at {at_once:?}, the truth says {:?}",
-                    row.first_offence
-                )
-            });
+    let first_verdict_packet = first.map(|verdict| verdict.packet);
+    let slow = (row.must_detect
+        && is_blocked_agent
+        && first_verdict_packet.is_some()
+        && first_verdict_packet != row.first_offence)
+        .then(|| {
+            format!(
+                "agent seen at {first_verdict_packet:?}, the truth says {:?}",
+                row.first_offence
+            )
+        });
     [false_alarm, missed, late, slow].into_iter().flatten()
 }
 

@@ -713,11 +713,11 @@ fn invented_credentials_hide_no_enumeration() {
         for user in 100..112 {
             let number = wire.fresh();
             let made_up = wire.authorize(&phone(ATTACKER.ip().octets(), 5060, "x"), "x", "made up");
-            let ask = request(method, ATTACKER, (PBX, &user.to_string()), number)
+            let probe = request(method, ATTACKER, (PBX, &user.to_string()), number)
                 .header("To", format!("<sip:{user}@{}>", PBX.ip()))
                 .header("Authorization", made_up)
                 .build();
-            wire.exchange(ATTACKER, &ask, |request| {
+            wire.exchange(ATTACKER, &probe, |request| {
                 Response::to(request, 404, "Not Found").build()
             });
         }
@@ -770,13 +770,13 @@ fn the_method_in_cseq_must_be_the_requests() {
 fn an_enumeration_is_found_without_seeing_answers() {
     let mut wire = wire();
     for number in 0..200 {
-        let ask = first(
+        let register = first(
             "REGISTER",
             ATTACKER,
             (PBX, &format!("{}", 100 + number)),
             number,
         );
-        wire.send(ATTACKER, PBX, &ask);
+        wire.send(ATTACKER, PBX, &register);
         wire.wait(Duration::from_millis(100));
     }
     assert_eq!(wire.verdicts[0].observed.rule, Rule::Enumeration);
@@ -949,22 +949,22 @@ fn a32_acks_of_unknown_calls_are_a_flood_even_without_answers() {
             .header("To", format!("<sip:100@{}>;tag=made-up", PBX.ip()))
             .build()
     };
-    for (is_heard, enough) in [(true, 150), (false, 1_100)] {
+    for (are_responses_seen, ack_count) in [(true, 150), (false, 1_100)] {
         let mut wire = wire();
-        if is_heard {
+        if are_responses_seen {
             let options = first("OPTIONS", PBX, (PBX, "100"), 1);
             wire.exchange(PBX, &options, |request| {
                 Response::to(request, 200, "OK").build()
             });
         }
-        for number in 0..enough {
+        for number in 0..ack_count {
             wire.send(ATTACKER, PBX, &ack(ATTACKER, number));
             wire.wait(Duration::from_millis(1));
         }
         assert_eq!(
             reported(&wire),
             [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)],
-            "{is_heard}"
+            "{are_responses_seen}"
         );
     }
 }
@@ -974,8 +974,8 @@ fn messages_and_subscriptions_for_many_unknown_users_are_enumeration() {
     for method in ["SUBSCRIBE", "MESSAGE", "PUBLISH"] {
         let mut wire = wire();
         for user in 100..110 {
-            let asked = first(method, ATTACKER, (PBX, &user.to_string()), user);
-            wire.exchange(ATTACKER, &asked, |request| {
+            let probe = first(method, ATTACKER, (PBX, &user.to_string()), user);
+            wire.exchange(ATTACKER, &probe, |request| {
                 Response::to(request, 404, "Not Found").build()
             });
         }

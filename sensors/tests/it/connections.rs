@@ -67,21 +67,21 @@ fn a_blocked_agent_in_a_connection_is_proven_and_in_a_forged_segment_is_not() {
         .header("User-Agent", "friendly-scanner")
         .build();
     let (head, tail) = options.split_at(100);
-    let there = (SCANNER, PBX);
-    let back = (PBX, SCANNER);
+    let to_server = (SCANNER, PBX);
+    let to_client = (PBX, SCANNER);
     let opening = [
-        packet(there, (100, 0), SYN, b""),
-        packet(back, (9_000, 101), SYN | ACK, b""),
+        packet(to_server, (100, 0), SYN, b""),
+        packet(to_client, (9_000, 101), SYN | ACK, b""),
     ];
     let data = |acknowledged| {
         [
-            packet(there, (101, acknowledged), ACK, head),
-            packet(there, (201, acknowledged), ACK, tail),
+            packet(to_server, (101, acknowledged), ACK, head),
+            packet(to_server, (201, acknowledged), ACK, tail),
         ]
     };
     let connected = verdicts(&[&opening[..], &data(9_001)].concat());
     let forged = verdicts(&[&opening[..], &data(1)].concat());
-    let judged = |verdicts: &[Verdict]| {
+    let summary = |verdicts: &[Verdict]| {
         let [verdict] = verdicts else {
             panic!("{verdicts:?}")
         };
@@ -93,11 +93,11 @@ fn a_blocked_agent_in_a_connection_is_proven_and_in_a_forged_segment_is_not() {
         )
     };
     assert_eq!(
-        judged(&connected),
+        summary(&connected),
         (4, Evidence::Proven, Sanction::Block, 3_600)
     );
     assert_eq!(
-        judged(&forged),
+        summary(&forged),
         (4, Evidence::Unproven, Sanction::SoftBlock, 300)
     );
 }
@@ -109,15 +109,15 @@ fn connections(count: u32, port: u16, text: &[u8]) -> Vec<Vec<u8>> {
     for number in 0..count {
         let client = (SCANNER.0, 30_000 + u16::try_from(number).unwrap());
         let server = (PBX.0, port);
-        let there = (client, server);
-        let back = (server, client);
+        let to_server = (client, server);
+        let to_client = (server, client);
         let end = 101 + u32::try_from(text.len()).unwrap();
-        packets.push(packet(there, (100, 0), SYN, &[]));
-        packets.push(packet(back, (900, 101), SYN | ACK, &[]));
-        packets.push(packet(there, (101, 901), ACK, text));
-        packets.push(packet(back, (901, end), ACK | FIN, &[]));
-        packets.push(packet(there, (end, 902), ACK | FIN, &[]));
-        packets.push(packet(back, (902, end + 1), ACK, &[]));
+        packets.push(packet(to_server, (100, 0), SYN, &[]));
+        packets.push(packet(to_client, (900, 101), SYN | ACK, &[]));
+        packets.push(packet(to_server, (101, 901), ACK, text));
+        packets.push(packet(to_client, (901, end), ACK | FIN, &[]));
+        packets.push(packet(to_server, (end, 902), ACK | FIN, &[]));
+        packets.push(packet(to_client, (902, end + 1), ACK, &[]));
     }
     packets
 }
@@ -143,9 +143,9 @@ fn findings(policy: Policy, packets: &[Vec<u8>]) -> Vec<Finding> {
 #[test]
 fn other_protocols_on_a_sip_port_are_noted_and_can_be_enforced() {
     let packets = connections(5, 5060, b"GET /phpinfo.php HTTP/1.1\r\nHost: x\r\n\r\n");
-    let noted = findings(Policy::default(), &packets);
-    let [Finding::Note(note)] = &noted[..] else {
-        panic!("{noted:?}")
+    let default_findings = findings(Policy::default(), &packets);
+    let [Finding::Note(note)] = &default_findings[..] else {
+        panic!("{default_findings:?}")
     };
     assert_eq!(
         (note.observed.kind, note.observed.rule, note.observed.count),
@@ -191,8 +191,8 @@ fn tls_sessions_without_data_are_probes() {
 fn a_guess_over_websocket_is_a_guess() {
     let client = (SCANNER.0, 41_000);
     let server = (PBX.0, 8088);
-    let there = (client, server);
-    let back = (server, client);
+    let to_server = (client, server);
+    let to_client = (server, client);
     let upgrade: &[u8] = b"GET /ws HTTP/1.1\r\nHost: pbx\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
         Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: sip\r\nSec-WebSocket-Version: 13\r\n\r\n";
     let accepted: &[u8] =
@@ -215,15 +215,15 @@ fn a_guess_over_websocket_is_a_guess() {
             .zip([1, 2, 3, 4].iter().cycle())
             .map(|(byte, mask)| byte ^ mask),
     );
-    let asked = 101 + u32::try_from(upgrade.len()).unwrap();
+    let upgrade_end = 101 + u32::try_from(upgrade.len()).unwrap();
     let packets = [
-        packet(there, (100, 0), SYN, &[]),
-        packet(back, (900, 101), SYN | ACK, &[]),
-        packet(there, (101, 901), ACK, upgrade),
-        packet(back, (901, asked), ACK, accepted),
+        packet(to_server, (100, 0), SYN, &[]),
+        packet(to_client, (900, 101), SYN | ACK, &[]),
+        packet(to_server, (101, 901), ACK, upgrade),
+        packet(to_client, (901, upgrade_end), ACK, accepted),
         packet(
-            there,
-            (asked, 901 + u32::try_from(accepted.len()).unwrap()),
+            to_server,
+            (upgrade_end, 901 + u32::try_from(accepted.len()).unwrap()),
             ACK,
             &frame,
         ),

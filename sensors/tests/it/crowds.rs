@@ -9,7 +9,7 @@ use crate::pjsip::{RequestSpec, Scenario, WHO, ask, dropped, line, serve};
 use crate::wire::{PBX, Wire};
 
 fn phones(count: u16) -> impl Iterator<Item = RequestSpec> {
-    (0..count).map(|place| ask("REGISTER", 3_000 + place, 50 + place))
+    (0..count).map(|index| ask("REGISTER", 3_000 + index, 50 + index))
 }
 
 fn call(number: impl ToString) -> RequestSpec {
@@ -21,7 +21,8 @@ fn call(number: impl ToString) -> RequestSpec {
 
 /// Four systems with customers.
 fn systems(wire: &mut Wire) -> [SocketAddrV4; 4] {
-    let systems = [20, 21, 22, 23].map(|last| SocketAddrV4::new([198, 51, 100, last].into(), 5060));
+    let systems = [20, 21, 22, 23]
+        .map(|last_octet| SocketAddrV4::new([198, 51, 100, last_octet].into(), 5060));
     for system in systems.iter() {
         serve(wire, *system);
     }

@@ -106,14 +106,14 @@ fn answers_over_tcp_count_although_the_other_direction_is_hidden() {
 #[test]
 fn a_spared_phone_is_answered_until_it_is_no_longer_spared() {
     let mut wire = Wire::new(Policy::default());
-    let all = [
+    let changes = [
         BlockChange::Began(SOURCE, Reach::AroundPhones(SYSTEM), HOUR),
         BlockChange::Spared(GUESSER.into(), SYSTEM),
     ];
-    wire.engine.replace_blocks(&all, wire.now);
+    wire.engine.replace_blocks(&changes, wire.now);
     answer(&mut wire, 100);
     assert!(!is_unprotected(&mut wire));
-    wire.engine.replace_blocks(&all[..1], wire.now);
+    wire.engine.replace_blocks(&changes[..1], wire.now);
     answer(&mut wire, 10);
     assert!(is_unprotected(&mut wire));
 }

@@ -18,13 +18,13 @@ fn call(iteration: u64) -> RequestSpec {
 }
 
 /// A refused call whose ACK has this tag.
-fn refused_with(wire: &mut Wire, iteration: u64, asked: &str, tag: &str) {
+fn refused_with(wire: &mut Wire, iteration: u64, request_to_tag: &str, tag: &str) {
     let call = call(iteration);
     let tag = format!(";tag={tag}");
     wire.send(
         call.from,
         call.to,
-        &call.text("INVITE sip:pbx SIP/2.0", iteration, asked, &[]),
+        &call.text("INVITE sip:pbx SIP/2.0", iteration, request_to_tag, &[]),
     );
     wire.send(
         call.to,

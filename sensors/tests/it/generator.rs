@@ -49,7 +49,7 @@ fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
     let mut late = BTreeMap::<&str, Vec<String>>::new();
     let mut expected = BTreeMap::<&str, usize>::new();
     for seed in SEEDS {
-        let (judged, innocent) = play(seed);
+        let (outcomes, innocent) = play(seed);
         assert_eq!(
             innocent,
             BTreeSet::new(),
@@ -60,9 +60,9 @@ fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
             kind,
             deadline,
             verdicts,
-        } in judged
+        } in outcomes
         {
-            let is_by = |rule| verdicts.iter().any(|verdict| verdict.observed.rule == rule);
+            let is_found_by = |rule| verdicts.iter().any(|verdict| verdict.observed.rule == rule);
             match kind {
                 "benignbad" => assert!(
                     verdicts.is_empty(),
@@ -70,7 +70,7 @@ fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
                 ),
                 "slow" | "nine" => {
                     assert!(
-                        !is_by(Rule::BadRegistrations),
+                        !is_found_by(Rule::BadRegistrations),
                         "seed {seed}: {source} stays below: {verdicts:?}"
                     );
                 }
@@ -136,7 +136,7 @@ fn play(seed: u64) -> (Vec<Judged>, BTreeSet<IpAddr>) {
             .or_default()
             .push(verdict);
     }
-    let judged = generator.truth().iter().map(|(address, source)| {
+    let outcomes = generator.truth().iter().map(|(address, source)| {
         let address = Ipv4Addr::from_bits(*address);
         Judged {
             source: address,
@@ -146,7 +146,7 @@ fn play(seed: u64) -> (Vec<Judged>, BTreeSet<IpAddr>) {
             verdicts: verdicts.remove(&IpAddr::V4(address)).unwrap_or_default(),
         }
     });
-    (judged.collect(), verdicts.into_keys().collect())
+    (outcomes.collect(), verdicts.into_keys().collect())
 }
 
 fn frame(record: &[u8], number: u64) -> Frame<'_> {

@@ -91,8 +91,13 @@ fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport
         let Finding::Attack(verdict) = finding else {
             return false;
         };
-        let seen = &verdict.observed;
-        (seen.source, seen.rule, seen.evidence, seen.sanction) == expected
+        let observed = &verdict.observed;
+        (
+            observed.source,
+            observed.rule,
+            observed.evidence,
+            observed.sanction,
+        ) == expected
     };
     let is_blocked = findings.iter().any(is_block);
     assert!(is_blocked || findings.is_empty(), "{findings:?}");
@@ -102,7 +107,7 @@ fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport
 #[test]
 fn guesses_over_tls_are_blocked_whatever_the_server_reports_as_its_own_end() {
     for client in [CLIENT, LOW_CLIENT] {
-        for entry in [
+        for server_end in [
             SERVER,
             ([0; 4], 5061),
             (SERVER.0, 51_234),
@@ -110,8 +115,8 @@ fn guesses_over_tls_are_blocked_whatever_the_server_reports_as_its_own_end() {
         ] {
             let wire = wire_with(&connection(client, SERVER, &hello()));
             assert!(
-                is_blocked(wire, client, entry, Transport::Tcp),
-                "{client:?} at {entry:?}"
+                is_blocked(wire, client, server_end, Transport::Tcp),
+                "{client:?} at {server_end:?}"
             );
         }
     }
@@ -139,14 +144,18 @@ fn a_connection_counts_after_its_end_and_if_it_is_older_than_the_sensor() {
 
 #[test]
 fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
-    let whole = connection(CLIENT, SERVER, &hello());
+    let full_connection = connection(CLIENT, SERVER, &hello());
     for (case, packets, accused) in [
         ("no connection", Vec::new(), CLIENT),
-        ("no handshake", whole[..2].to_vec(), CLIENT),
-        ("data that may be forged", whole[2..].to_vec(), CLIENT),
+        ("no handshake", full_connection[..2].to_vec(), CLIENT),
+        (
+            "data that may be forged",
+            full_connection[2..].to_vec(),
+            CLIENT,
+        ),
         (
             "another port of the client",
-            whole.clone(),
+            full_connection.clone(),
             (CLIENT.0, 40_001),
         ),
         (
@@ -170,19 +179,19 @@ fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
             LOW_CLIENT,
         ),
     ] {
-        for entry in [SERVER, NEIGHBOUR] {
+        for server_end in [SERVER, NEIGHBOUR] {
             assert!(
-                !is_blocked(wire_with(&packets), accused, entry, Transport::Tls),
+                !is_blocked(wire_with(&packets), accused, server_end, Transport::Tls),
                 "{case}"
             );
         }
     }
     assert!(
-        !is_blocked(wire_with(&whole), CLIENT, SERVER, Transport::Udp),
+        !is_blocked(wire_with(&full_connection), CLIENT, SERVER, Transport::Udp),
         "the wire shows UDP"
     );
 
-    let mut wire = wire_with(&whole);
+    let mut wire = wire_with(&full_connection);
     wire.wait(Duration::from_secs(200));
     wire.frame(&packet((SERVER, CLIENT), (901, 186), ACK, b""));
     assert!(

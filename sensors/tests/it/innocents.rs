@@ -204,12 +204,14 @@ fn a_truncated_capture_blames_no_source_for_missing_headers() {
 fn calls_with_the_nonce_of_the_last_call_are_no_guesses() {
     let mut wire = wire();
     let caller = phone([203, 0, 113, 9], 5060, "200");
-    let mut last = "n0".to_owned();
+    let mut last_nonce = "n0".to_owned();
     let plain = wire.register(&caller, None);
-    wire.exchange(caller.at, &plain, |request| challenged(request, &last, ""));
+    wire.exchange(caller.at, &plain, |request| {
+        challenged(request, &last_nonce, "")
+    });
     for call in 1..30_u64 {
-        let next = format!("n{call}");
-        for (nonce, count, status) in [(&last, 2, 407), (&next, 1, 486)] {
+        let next_nonce = format!("n{call}");
+        for (nonce, count, status) in [(&last_nonce, 2, 407), (&next_nonce, 1, 486)] {
             let authorization = wire.authorize(&caller, PASSWORD, nonce);
             let invite = request("INVITE", caller.at, (PBX, "300"), wire.fresh())
                 .header("To", format!("<sip:300@{}>", PBX.ip()))
@@ -218,14 +220,14 @@ fn calls_with_the_nonce_of_the_last_call_are_no_guesses() {
                     authorization.replace("nc=00000001", &format!("nc={count:08}")),
                 )
                 .build();
-            let value = format!("Digest realm=\"pbx.example.net\", nonce=\"{next}\"");
+            let value = format!("Digest realm=\"pbx.example.net\", nonce=\"{next_nonce}\"");
             wire.exchange(caller.at, &invite, |request| {
                 Response::to(request, status, "No")
                     .header("Proxy-Authenticate", &value)
                     .build()
             });
         }
-        last = next;
+        last_nonce = next_nonce;
     }
     assert_eq!(wire.verdicts, []);
 }
@@ -275,18 +277,18 @@ fn a_system_that_checks_its_phones_is_no_scanner() {
     for method in ["OPTIONS", "INVITE"] {
         for number in 1..=20_u8 {
             let phone = SocketAddrV4::new([192, 168, 1, number].into(), 5060);
-            let ask = first(
+            let probe = first(
                 method,
                 PBX,
                 (phone, &format!("{}", 100 + u16::from(number))),
                 wire.fresh(),
             );
-            wire.send(PBX, phone, &ask);
+            wire.send(PBX, phone, &probe);
             let status = if number % 2 == 0 { 404 } else { 486 };
             wire.send(
                 phone,
                 PBX,
-                &Response::to(&sip::parse(&ask).unwrap(), status, "No").build(),
+                &Response::to(&sip::parse(&probe).unwrap(), status, "No").build(),
             );
         }
         wire.idle(Duration::from_secs(5));

@@ -15,24 +15,24 @@ const OTHER: SocketAddrV4 = SocketAddrV4::new(std::net::Ipv4Addr::new(198, 51, 1
 /// What happens in an office of this many phones.
 type Scenario = fn(&mut Wire, u16);
 
-fn phone(method: &'static str, place: u16) -> RequestSpec {
-    ask(method, 3_000 + place, 100 + place)
+fn phone(method: &'static str, index: u16) -> RequestSpec {
+    ask(method, 3_000 + index, 100 + index)
 }
 
 fn office(size: u16) -> Wire {
     let mut wire = line();
     serve(&mut wire, OTHER);
-    for place in 0..size {
-        phone("REGISTER", place).attempt(&mut wire, 200);
+    for index in 0..size {
+        phone("REGISTER", index).attempt(&mut wire, 200);
     }
     wire
 }
 
-/// Calls `happen` this many times, this many seconds apart.
-fn repeat(wire: &mut Wire, times: u16, seconds: u64, happen: impl Fn(&mut Wire, u16)) {
+/// Calls `action` this many times, this many seconds apart.
+fn repeat(wire: &mut Wire, times: u16, seconds: u64, action: impl Fn(&mut Wire, u16)) {
     for iteration in 0..times {
         let next = wire.now.after(Duration::from_secs(seconds));
-        happen(wire, iteration);
+        action(wire, iteration);
         wire.idle(next.since(wire.now));
     }
 }
@@ -65,7 +65,7 @@ fn cut_off(wire: &Wire, size: u16) -> Vec<u16> {
             })
     };
     (0..size)
-        .filter(|place| hits(phone("", *place).from.into()))
+        .filter(|index| hits(phone("", *index).from.into()))
         .collect()
 }
 
@@ -73,23 +73,23 @@ const SCENES: [(&str, Scenario); 11] = [
     (
         "calls and lamps are refused after the right password",
         |wire, size| {
-            for (place, method) in
-                (0..size).flat_map(|place| [(place, "INVITE"), (place, "SUBSCRIBE")])
+            for (index, method) in
+                (0..size).flat_map(|index| [(index, "INVITE"), (index, "SUBSCRIBE")])
             {
                 let refused = |key: u16| RequestSpec {
                     called: format!("7{key}"),
-                    ..phone(method, place)
+                    ..phone(method, index)
                 };
                 for key in 0..12 {
-                    refused(key).attempt(wire, [403, 403, 503, 603][usize::from(place % 4)]);
+                    refused(key).attempt(wire, [403, 403, 503, 603][usize::from(index % 4)]);
                 }
             }
         },
     ),
     ("every phone has a dead second line", |wire, size| {
         repeat(wire, 40, 45, |wire, _| {
-            for place in 0..size {
-                ask("REGISTER", 3_000 + place, 5_000 + place).attempt(wire, 401);
+            for index in 0..size {
+                ask("REGISTER", 3_000 + index, 5_000 + index).attempt(wire, 401);
             }
         });
     }),
@@ -102,8 +102,8 @@ const SCENES: [(&str, Scenario); 11] = [
     }),
     ("all passwords are changed", |wire, size| {
         repeat(wire, 40, 30, |wire, _| {
-            for place in 0..size {
-                phone("REGISTER", place).attempt(wire, 401);
+            for index in 0..size {
+                phone("REGISTER", index).attempt(wire, 401);
                 RequestSpec {
                     from: "192.0.2.1:6000".parse().unwrap(),
                     ..ask("REGISTER", 0, 1)
@@ -123,16 +123,16 @@ const SCENES: [(&str, Scenario); 11] = [
                     }
                     .attempt(wire, 401);
                 }
-                for place in 0..size {
-                    phone("REGISTER", place).attempt(wire, 401);
+                for index in 0..size {
+                    phone("REGISTER", index).attempt(wire, 401);
                 }
             });
         },
     ),
     ("the system answers no credentials", |wire, size| {
         repeat(wire, 20, 5, |wire, _| {
-            for place in 0..size {
-                let credentials = phone("REGISTER", place).challenged(wire);
+            for index in 0..size {
+                let credentials = phone("REGISTER", index).challenged(wire);
                 let branch = wire.fresh();
                 credentials.request(wire, branch);
             }
@@ -141,9 +141,9 @@ const SCENES: [(&str, Scenario); 11] = [
     (
         "the phones come from new ports, and an overloaded system refuses most",
         |wire, size| {
-            let moved = |place| ask("REGISTER", 20_000 + place, 100 + place);
-            for place in 0..size {
-                moved(place).attempt(wire, if place % 5 == 0 { 200 } else { 503 });
+            let moved = |index| ask("REGISTER", 20_000 + index, 100 + index);
+            for index in 0..size {
+                moved(index).attempt(wire, if index % 5 == 0 { 200 } else { 503 });
             }
             assert_eq!(wire.verdicts, []);
         },
@@ -234,8 +234,8 @@ fn a_guesser_in_an_office_has_fifty_guesses_there_and_ten_at_another_system() {
 #[test]
 fn past_the_budget_one_account_buys_no_guess_for_each_of_its_ports() {
     let mut wire = line();
-    for place in 0..16 {
-        ask("REGISTER", 3_000 + place, "trial").attempt(&mut wire, 200);
+    for index in 0..16 {
+        ask("REGISTER", 3_000 + index, "trial").attempt(&mut wire, 200);
     }
     guess(&mut wire, PBX, 50);
     let mut guesses = 50;
@@ -379,9 +379,9 @@ fn a_late_answer_and_a_drop_of_ours_turn_no_dead_line_into_a_guesser() {
 
 #[test]
 fn after_a_restart_the_host_s_phones_are_spared_and_without_them_only_single_ports_are_closed() {
-    let mut before = office(9);
-    let known_sources = before.engine.drain_known_sources(before.now);
-    let phones = Vec::from_iter((0..9).map(|place| phone("", place)).map(
+    let mut first_run = office(9);
+    let known_sources = first_run.engine.drain_known_sources(first_run.now);
+    let phones = Vec::from_iter((0..9).map(|index| phone("", index)).map(
         |RequestSpec { from, user, .. }| Registered {
             system: (*PBX.ip()).into(),
             address: from.into(),

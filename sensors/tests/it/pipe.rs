@@ -26,7 +26,7 @@ fn packets_come_out_of_a_pipe_as_they_are_written() {
             .success()
     );
 
-    let (seen, was_seen) = mpsc::channel();
+    let (seen_sender, seen_receiver) = mpsc::channel();
     let path = pipe.clone();
     let writer = std::thread::spawn(move || {
         let mut writer = std::fs::OpenOptions::new().write(true).open(path).unwrap();
@@ -34,7 +34,7 @@ fn packets_come_out_of_a_pipe_as_they_are_written() {
         for number in 1..=3_u8 {
             writer.write_all(&record(number)).unwrap();
             // Writes nothing more until the reader has this packet.
-            assert_eq!(was_seen.recv_timeout(DEADLINE), Ok(number));
+            assert_eq!(seen_receiver.recv_timeout(DEADLINE), Ok(number));
         }
     });
     let mut file = PcapFile::open(&pipe).unwrap();
@@ -42,7 +42,7 @@ fn packets_come_out_of_a_pipe_as_they_are_written() {
     while let Some(frame) = file.next() {
         count += 1;
         assert_eq!(frame.unwrap().bytes, [count; 20]);
-        seen.send(count).unwrap();
+        seen_sender.send(count).unwrap();
     }
     assert_eq!(count, 3);
     writer.join().unwrap();

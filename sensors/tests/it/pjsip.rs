@@ -87,7 +87,7 @@ impl RequestSpec {
         first_line: &str,
         number: u64,
         tag: &str,
-        more: &[String],
+        extra_headers: &[String],
     ) -> Vec<u8> {
         let Self {
             from,
@@ -107,11 +107,14 @@ impl RequestSpec {
         } else {
             method
         };
-        let more: String = more.iter().flat_map(|line| [line, "\r\n"]).collect();
+        let extra_headers: String = extra_headers
+            .iter()
+            .flat_map(|line| [line, "\r\n"])
+            .collect();
         format!(
             "{first_line}\r\nVia: SIP/2.0/UDP {from};branch=z9hG4bK{number:06}{via}\r\n\
              From: <sip:{user}@{host}>;tag=f\r\nTo: <sip:{called}@{host}>{tag}\r\n\
-             Call-ID: c{number}\r\nCSeq: 1 {method}\r\n{more}\r\n"
+             Call-ID: c{number}\r\nCSeq: 1 {method}\r\n{extra_headers}\r\n"
         )
         .into_bytes()
     }
@@ -134,14 +137,19 @@ impl RequestSpec {
             "WWW-Authenticate: Digest realm=\"{}\",nonce=\"{nonce}\"",
             self.realm
         )];
-        let (tag, more) = match status {
+        let (tag, extra_headers) = match status {
             401 => (format!(";tag=z9hG4bK{number:06}"), &challenge[..]),
             _ => (format!(";tag={nonce}"), &[][..]),
         };
         wire.send(
             self.to,
             self.from,
-            &self.text(&format!("SIP/2.0 {status} Response"), number, &tag, more),
+            &self.text(
+                &format!("SIP/2.0 {status} Response"),
+                number,
+                &tag,
+                extra_headers,
+            ),
         );
         if self.method == "INVITE" {
             wire.send(
@@ -175,13 +183,13 @@ impl RequestSpec {
 
 /// What is dropped of [`WHO`].
 pub(crate) fn dropped(wire: &Wire) -> Vec<(Scope, Sanction)> {
-    let of_who = wire
+    let of_source = wire
         .verdicts
         .iter()
         .map(|verdict| &verdict.observed)
-        .filter(|seen| seen.source == std::net::IpAddr::from(WHO));
-    of_who
-        .filter(|seen| Sanction::SoftBlock <= seen.sanction)
-        .map(|seen| (seen.scope, seen.sanction))
+        .filter(|observed| observed.source == std::net::IpAddr::from(WHO));
+    of_source
+        .filter(|observed| Sanction::SoftBlock <= observed.sanction)
+        .map(|observed| (observed.scope, observed.sanction))
         .collect()
 }

@@ -124,8 +124,8 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
 
 fn large_office() -> Wire {
     let mut wire = line();
-    for place in 0..30 {
-        ask("REGISTER", 3_000 + place, 500 + place).attempt(&mut wire, 200);
+    for index in 0..30 {
+        ask("REGISTER", 3_000 + index, 500 + index).attempt(&mut wire, 200);
     }
     wire
 }
@@ -169,16 +169,16 @@ fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_one
     );
 }
 
-fn with_old_nonce(wire: &mut Wire, place: u16) -> RequestSpec {
-    ask("REGISTER", 3_000 + place, 100 + place).signed(wire, "pbx", &format!("old{place}"), 7)
+fn with_old_nonce(wire: &mut Wire, index: u16) -> RequestSpec {
+    ask("REGISTER", 3_000 + index, 100 + index).signed(wire, "pbx", &format!("old{index}"), 7)
 }
 
 /// All phones renew with an old nonce before the first one answers its challenge.
 fn renew_at_once(wire: &mut Wire, phones: u16) {
     let nonces =
-        Vec::from_iter((0..phones).map(|place| with_old_nonce(wire, place).gets(wire, 401)));
-    for (place, nonce) in (0..).zip(nonces) {
-        ask("REGISTER", 3_000 + place, 100 + place)
+        Vec::from_iter((0..phones).map(|index| with_old_nonce(wire, index).gets(wire, 401)));
+    for (index, nonce) in (0..).zip(nonces) {
+        ask("REGISTER", 3_000 + index, 100 + index)
             .signed(wire, "pbx", &nonce, 1)
             .gets(wire, 200);
     }
@@ -195,11 +195,11 @@ fn an_office_may_bring_its_old_nonces_at_once() {
     assert_spared(&mut wire, "the sensor has just started");
 
     let mut wire = line();
-    for place in 0..200 {
-        let from = SocketAddrV4::new([192, 0, 2, 99].into(), 3_000 + place);
+    for index in 0..200 {
+        let from = SocketAddrV4::new([192, 0, 2, 99].into(), 3_000 + index);
         RequestSpec {
             from,
-            ..ask("REGISTER", 0, 100 + place)
+            ..ask("REGISTER", 0, 100 + index)
         }
         .attempt(&mut wire, 200);
     }
@@ -332,7 +332,7 @@ impl Connection {
 fn call_centre() -> (Wire, Vec<Connection>) {
     let mut wire = line();
     let mut agents = Vec::from_iter(
-        (0..30).map(|place| Connection::open(&mut wire, 3_000 + place, 100 + place)),
+        (0..30).map(|index| Connection::open(&mut wire, 3_000 + index, 100 + index)),
     );
     for agent in agents.iter_mut() {
         agent.attempt(&mut wire, 200);
@@ -344,7 +344,7 @@ fn call_centre() -> (Wire, Vec<Connection>) {
 /// This many agents come back over new connections, and are refused for two minutes.
 fn come_back(wire: &mut Wire, agents: u16, status: u16, seconds: u64) {
     let mut agents =
-        Vec::from_iter((0..agents).map(|place| Connection::open(wire, 4_000 + place, 100 + place)));
+        Vec::from_iter((0..agents).map(|index| Connection::open(wire, 4_000 + index, 100 + index)));
     for _ in 0..120 / seconds {
         for agent in agents.iter_mut() {
             agent.attempt(wire, status);

@@ -263,9 +263,11 @@ fn a_nonce_sent_to_all_clients_proves_no_address() {
     for guess in 0..100 {
         // Like Kamailio, which uses one nonce for a whole second.
         let nonce = format!("second {}", guess / 10);
-        for asks in [&forger, &forged] {
-            let plain = wire.register(asks, None);
-            wire.exchange(asks.at, &plain, |request| challenged(request, &nonce, ""));
+        for requester in [&forger, &forged] {
+            let plain = wire.register(requester, None);
+            wire.exchange(requester.at, &plain, |request| {
+                challenged(request, &nonce, "")
+            });
         }
         let authorization = wire.authorize(&forged, &guess.to_string(), &nonce);
         let request = wire.register(&forged, Some(&authorization));

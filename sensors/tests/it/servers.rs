@@ -30,7 +30,7 @@ const fn mac_of([.., last]: Address) -> [u8; 6] {
 
 /// A wire with the three servers. `change` gets the policy, whose first server is the attacker.
 fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
-    let all = [
+    let guests = [
         (ATTACKER, "alpha"),
         (OWN.ip().octets(), "alpha"),
         (PBX.ip().octets(), "bravo"),
@@ -44,8 +44,8 @@ fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
             only_to: None,
         }],
     };
-    let servers = all.map(server).to_vec();
-    let never = all.map(|(address, _)| address.into()).to_vec();
+    let servers = guests.map(server).to_vec();
+    let never = guests.map(|(address, _)| address.into()).to_vec();
     let mut policy = Policy {
         servers,
         never,
@@ -53,7 +53,9 @@ fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
     };
     change(&mut policy);
     let mut wire = Wire::new(policy);
-    wire.nics = all.map(|(address, _)| (address, mac_of(address))).to_vec();
+    wire.nics = guests
+        .map(|(address, _)| (address, mac_of(address)))
+        .to_vec();
     wire
 }
 
@@ -89,13 +91,13 @@ fn verdicts(wire: &mut Wire) -> Vec<(IpAddr, IpAddr, Rule, Evidence, Sanction)> 
     wire.idle(Duration::from_secs(5));
     let observed = wire.verdicts.iter().map(|verdict| &verdict.observed);
     observed
-        .map(|seen| {
+        .map(|observed| {
             (
-                seen.source,
-                seen.victim,
-                seen.rule,
-                seen.evidence,
-                seen.sanction,
+                observed.source,
+                observed.victim,
+                observed.rule,
+                observed.evidence,
+                observed.sanction,
             )
         })
         .collect()
@@ -268,7 +270,7 @@ fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
     for (mut wire, rule) in [(walker, Rule::Enumeration), (scanner, Rule::Sweep)] {
         let found: Vec<_> = verdicts(&mut wire)
             .iter()
-            .map(|seen| (seen.0, seen.2, seen.3, seen.4))
+            .map(|verdict| (verdict.0, verdict.2, verdict.3, verdict.4))
             .collect();
         assert_eq!(
             found,
@@ -355,7 +357,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         guess(&mut wire, UNKNOWN_SOURCE, OWN, 100);
         let blamed: Vec<_> = verdicts(&mut wire)
             .iter()
-            .map(|seen| (seen.0, seen.3, seen.4))
+            .map(|verdict| (verdict.0, verdict.3, verdict.4))
             .collect();
         // The NIC shows which server has relayed or forged the guesses.
         let server = (!is_marked).then_some((
@@ -384,7 +386,7 @@ fn a_server_cannot_have_its_neighbour_blamed() {
     assert!(
         verdicts(&mut wire)
             .iter()
-            .all(|seen| (seen.0, seen.4) == (ATTACKER.into(), Sanction::Observe))
+            .all(|verdict| (verdict.0, verdict.4) == (ATTACKER.into(), Sanction::Observe))
     );
     assert_eq!(wire.verdicts.len(), 1);
 }
@@ -401,7 +403,7 @@ fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_ha
         guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
         let blocked: Vec<_> = verdicts(&mut wire)
             .iter()
-            .map(|seen| (seen.0, seen.3, seen.4))
+            .map(|verdict| (verdict.0, verdict.3, verdict.4))
             .collect();
         assert_eq!(
             blocked,

@@ -407,7 +407,7 @@ enum Step {
 
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        3 => (0..6_u16, prop::sample::select(vec![0, 5, 30, 600])).prop_map(|(it, time)| Step::Register(it, time)),
+        3 => (0..6_u16, prop::sample::select(vec![0, 5, 30, 600])).prop_map(|(phone, time)| Step::Register(phone, time)),
         1 => (0..6_u16, 300..700_u16).prop_map(|(phone, status)| Step::Refused(phone, status)),
         2 => Just(Step::Call),
         1 => any::<bool>().prop_map(|is_by_system| Step::HangUp { is_by_system }),

@@ -277,8 +277,10 @@ pub(crate) fn phone(address: [u8; 4], port: u16, user: &str) -> Phone {
     }
 }
 
-pub(crate) fn challenged(request: &Message<'_>, nonce: &str, more: &str) -> Vec<u8> {
-    let value = format!("Digest realm=\"pbx.example.net\", nonce=\"{nonce}\", qop=\"auth\"{more}");
+pub(crate) fn challenged(request: &Message<'_>, nonce: &str, extra_parameters: &str) -> Vec<u8> {
+    let value = format!(
+        "Digest realm=\"pbx.example.net\", nonce=\"{nonce}\", qop=\"auth\"{extra_parameters}"
+    );
     Response::to(request, 401, "Unauthorized")
         .header("WWW-Authenticate", value)
         .build()

@@ -25,11 +25,11 @@ impl Answers {
     /// Checks that each request is in the log at its position. The ledger checks that every host
     /// has this log.
     pub(super) fn check(&self, ledger: &Ledger) -> Result<(), Violation> {
-        for (id, told) in &self.committed {
+        for (id, answered_index) in &self.committed {
             let found = ledger.command(*id);
-            ensure(found == Some(*told), Checker::Answers, || {
+            ensure(found == Some(*answered_index), Checker::Answers, || {
                 format!(
-                    "command {id} was answered as committed at {told}; the log has it at {found:?}"
+                    "command {id} was answered as committed at {answered_index}; the log has it at {found:?}"
                 )
             })?;
         }

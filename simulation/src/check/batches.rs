@@ -29,7 +29,7 @@ impl Batches {
 
     /// Checks an entry that a host has applied.
     pub(super) fn check(&self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
-        let Some(asked) = self.asked.get(&envelope.command) else {
+        let Some(requested) = self.asked.get(&envelope.command) else {
             return Ok(());
         };
         let blocks = envelope
@@ -51,10 +51,11 @@ impl Batches {
                 | Event::Erased(_) => None,
             });
         let (sources, ids): (Vec<IpAddr>, BTreeSet<_>) = blocks.unzip();
-        let is_all =
-            sources == *asked && ids.len() == asked.len() && envelope.events.len() == asked.len();
-        ensure(is_all, Checker::Batches, || {
-            format!("entry {index} blocks {sources:?}, of a batch that asked for {asked:?}")
+        let is_complete = sources == *requested
+            && ids.len() == requested.len()
+            && envelope.events.len() == requested.len();
+        ensure(is_complete, Checker::Batches, || {
+            format!("entry {index} blocks {sources:?}, of a batch that asked for {requested:?}")
         })
     }
 }

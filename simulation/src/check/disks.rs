@@ -23,10 +23,10 @@ type Signed = BTreeMap<(([u8; 32], Hash), Vec<u8>), bool>;
 
 /// Reads every disk like `palisade log verify`, and compares the seals.
 pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
-    let signed = std::cell::RefCell::new(Signed::new());
+    let signature_cache = std::cell::RefCell::new(Signed::new());
     let check = |key: &[u8; 32], hash: &Hash, signature: &[u8]| {
         let known = ((*key, *hash), signature.to_vec());
-        *signed
+        *signature_cache
             .borrow_mut()
             .entry(known)
             .or_insert_with(|| witness::is_signed(key, hash, signature))
@@ -58,9 +58,9 @@ pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
             .map_err(|error| {
                 Violation::new(Checker::Chapters, format!("host {id}'s seals: {error}"))
             })?;
-        for (place, seal) in seals.iter().enumerate() {
+        for (index, seal) in seals.iter().enumerate() {
             let hash = seal.hash();
-            match chain.get(place) {
+            match chain.get(index) {
                 Some(known) => ensure(*known == hash, Checker::Chapters, || {
                     format!("host {id} sealed chapter {} differently", seal.chapter)
                 })?,
@@ -125,9 +125,9 @@ fn is_erased_file(path: &Path, data: &Path, upto: ChapterNumber) -> bool {
         .file_name()
         .and_then(|name| name.to_str())
         .unwrap_or_default();
-    let of = |number: u64| chapter::directory_of(data, ChapterNumber::new(number));
+    let directory_of = |number: u64| chapter::directory_of(data, ChapterNumber::new(number));
     name.starts_with("attack.zst")
-        && (1..=upto.get()).any(|number| path.parent() == Some(&of(number)))
+        && (1..=upto.get()).any(|number| path.parent() == Some(&directory_of(number)))
 }
 
 /// The attacks whose texts appear in these bytes.
@@ -135,12 +135,12 @@ fn canaries(bytes: &[u8]) -> impl Iterator<Item = ObservationNumber> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
         loop {
-            let at = rest
+            let index = rest
                 .iter()
                 .position(|byte| Some(byte) == CANARY.as_bytes().first())?;
-            let here = rest.get(at..).unwrap_or_default();
-            rest = here.get(1..).unwrap_or_default();
-            let text = here
+            let candidate = rest.get(index..).unwrap_or_default();
+            rest = candidate.get(1..).unwrap_or_default();
+            let text = candidate
                 .get(..CANARY.len() + 8)
                 .and_then(|text| std::str::from_utf8(text).ok());
             if let Some(number) = text.and_then(ObservationNumber::of_text) {

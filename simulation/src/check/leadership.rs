@@ -102,14 +102,14 @@ impl Leadership {
         &mut self,
         host: HostId,
         promise: Promise,
-        held: Held,
+        durable: Held,
     ) -> Result<(), Violation> {
-        let on_disk = held.hard_state;
+        let on_disk = durable.hard_state;
         match promise {
             Promise::Vote { term, candidate } => {
-                let given = *self.votes.entry((host, term)).or_insert(candidate);
-                ensure(given == candidate, Checker::Durability, || {
-                    format!("host {host} votes for {given} and for {candidate} in term {term}")
+                let voted_for = *self.votes.entry((host, term)).or_insert(candidate);
+                ensure(voted_for == candidate, Checker::Durability, || {
+                    format!("host {host} votes for {voted_for} and for {candidate} in term {term}")
                 })?;
                 let holds =
                     term < on_disk.term || (term, Some(candidate)) == (on_disk.term, on_disk.vote);
@@ -121,11 +121,11 @@ impl Leadership {
             }
             // In a later term, another leader may have replaced the entries.
             Promise::Entries { term, upto } => ensure(
-                upto <= held.last.index || term < on_disk.term,
+                upto <= durable.last.index || term < on_disk.term,
                 Checker::Durability,
                 || {
                     format!(
-                        "host {host} has entries up to {upto} in term {term}; its disk says {held:?}"
+                        "host {host} has entries up to {upto} in term {term}; its disk says {durable:?}"
                     )
                 },
             ),

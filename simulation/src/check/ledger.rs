@@ -106,9 +106,9 @@ impl Ledger {
         observations: &mut Observations,
     ) -> Result<Option<Envelope>, Violation> {
         let envelope = envelope(&entry)?;
-        if let Some(held) = place(entry.index).and_then(|place| self.entries.get(place)) {
+        if let Some(known_entry) = place(entry.index).and_then(|offset| self.entries.get(offset)) {
             ensure(
-                *held == entry || self.is_erased_form(held, &entry)?,
+                *known_entry == entry || self.is_erased_form(known_entry, &entry)?,
                 Checker::Log,
                 || {
                     format!(
@@ -131,25 +131,30 @@ impl Ledger {
     }
 
     /// Whether `entry` is what remains of an entry after its attacks were erased.
-    fn is_erased_form(&self, held: &LogEntry, entry: &LogEntry) -> Result<bool, Violation> {
+    fn is_erased_form(&self, known_entry: &LogEntry, entry: &LogEntry) -> Result<bool, Violation> {
         let is_due = self
             .erased_upto()
-            .is_some_and(|(_, last)| held.index <= last);
-        let (Some(whole), Some(left)) = (envelope(held)?, envelope(entry)?) else {
+            .is_some_and(|(_, last)| known_entry.index <= last);
+        let (Some(original), Some(remaining)) = (envelope(known_entry)?, envelope(entry)?) else {
             return Ok(false);
         };
-        let is_left = |(whole, left): (&Recorded, &Recorded)| {
-            if let Event::Erased(kind) = left.event {
-                return whole.event.kind() == kind && whole.class() == Class::Attack;
+        let is_same_or_erased = |(original, remaining): (&Recorded, &Recorded)| {
+            if let Event::Erased(kind) = remaining.event {
+                return original.event.kind() == kind && original.class() == Class::Attack;
             }
-            whole == left
+            original == remaining
         };
-        let of = |envelope: &Envelope| (envelope.command, envelope.origin, envelope.accepted_at);
+        let header_of =
+            |envelope: &Envelope| (envelope.command, envelope.origin, envelope.accepted_at);
         Ok(is_due
-            && (held.index, held.term) == (entry.index, entry.term)
-            && of(&whole) == of(&left)
-            && whole.events.len() == left.events.len()
-            && whole.events.iter().zip(&left.events).all(is_left))
+            && (known_entry.index, known_entry.term) == (entry.index, entry.term)
+            && header_of(&original) == header_of(&remaining)
+            && original.events.len() == remaining.events.len()
+            && original
+                .events
+                .iter()
+                .zip(&remaining.events)
+                .all(is_same_or_erased))
     }
 
     /// The newest chapter whose attacks were erased, and its last entry.
@@ -301,7 +306,7 @@ fn place(index: LogIndex) -> Option<usize> {
     index
         .get()
         .checked_sub(1)
-        .and_then(|place| usize::try_from(place).ok())
+        .and_then(|offset| usize::try_from(offset).ok())
 }
 
 /// The number of the request in the name of an event's actor.

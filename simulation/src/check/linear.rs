@@ -36,43 +36,43 @@ pub(super) fn is_linearizable<K: Effect, S: Ord + Clone>(
     initial: S,
     apply: impl Fn(&S, &K) -> Option<S>,
 ) -> bool {
-    let all = operations
+    let all_done = operations
         .iter()
         .enumerate()
-        .fold(0_u128, |bits, (at, _)| bits | 1 << at);
+        .fold(0_u128, |bits, (index, _)| bits | 1 << index);
     let mut dead_ends = BTreeSet::new();
-    let mut open = vec![(0_u128, initial)];
-    while let Some((done, state)) = open.pop() {
-        if done == all {
+    let mut stack = vec![(0_u128, initial)];
+    while let Some((done, state)) = stack.pop() {
+        if done == all_done {
             return true;
         }
         if !dead_ends.insert((done, state.clone())) {
             continue;
         }
-        let left = || {
+        let remaining = || {
             operations
                 .iter()
                 .enumerate()
-                .filter(move |(at, _)| done & (1 << at) == 0)
+                .filter(move |(index, _)| done & (1 << index) == 0)
         };
         // The operation that was answered first must come before all that were called after its
         // answer.
-        let first_answer = left()
+        let first_answer = remaining()
             .map(|(_, operation)| operation.answered)
             .min()
             .unwrap_or_default();
-        let next = left().filter(|(_, operation)| operation.called <= first_answer);
-        let next = next.filter_map(|(at, operation)| {
+        let next = remaining().filter(|(_, operation)| operation.called <= first_answer);
+        let next = next.filter_map(|(index, operation)| {
             Some((
                 operation.kind.is_read(),
-                done | 1 << at,
+                done | 1 << index,
                 apply(&state, &operation.kind)?,
             ))
         });
         let next: Vec<(bool, u128, S)> = next.collect();
         match next.iter().find(|(is_read, ..)| *is_read) {
-            Some((_, done, state)) => open.push((*done, state.clone())),
-            None => open.extend(next.into_iter().map(|(_, done, state)| (done, state))),
+            Some((_, done, state)) => stack.push((*done, state.clone())),
+            None => stack.extend(next.into_iter().map(|(_, done, state)| (done, state))),
         }
     }
     false
@@ -95,8 +95,8 @@ impl Effect for Use {
 }
 
 impl Use {
-    fn apply(version: &u64, used: &Self) -> Option<u64> {
-        match used {
+    fn apply(version: &u64, operation: &Self) -> Option<u64> {
+        match operation {
             Self::Change { expected } => (version == expected).then_some(version + 1),
             Self::Read { version: seen } => (version == seen).then_some(*version),
         }

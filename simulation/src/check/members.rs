@@ -36,11 +36,11 @@ impl Quorum {
         let taking_part: BTreeSet<HostId> =
             self.voters.iter().chain(&self.learners).copied().collect();
         // A simple count that shares no code with the planner.
-        let most = (1..=self.capable.len())
+        let expected_voters = (1..=self.capable.len())
             .rfind(|count| count % 2 == 1)
             .unwrap_or(0);
         taking_part == self.members
             && self.voters.iter().all(|voter| self.capable.contains(voter))
-            && self.voters.len() == most
+            && self.voters.len() == expected_voters
     }
 }

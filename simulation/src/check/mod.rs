@@ -209,10 +209,10 @@ impl Checks {
         &mut self,
         from: HostId,
         promise: Option<Promise>,
-        held: Held,
+        durable: Held,
     ) -> Result<(), Violation> {
         match promise {
-            Some(promise) => self.leadership.promised(from, promise, held),
+            Some(promise) => self.leadership.promised(from, promise, durable),
             None => Ok(()),
         }
     }
@@ -270,8 +270,8 @@ impl Checks {
     ) -> Result<(), Violation> {
         let from = self.watch(id, host.process_id()).applied.next();
         // A host that has started from another host's state has yet to fetch the old chapters.
-        let is_whole = host.node().is_some_and(Node::has_whole_log);
-        let first = if is_whole {
+        let has_whole_log = host.node().is_some_and(Node::has_whole_log);
+        let first = if has_whole_log {
             from
         } else {
             from.max(host.awaited_upto().min(self.ledger.last()).next())
@@ -306,11 +306,11 @@ impl Checks {
         let applied = node.applied();
         // Until the host applies the erasure itself, it knows less than hosts that saw the erased
         // data.
-        let lacks = self
+        let lacks_erased = self
             .watched
             .get(&id)
             .is_some_and(|watched| watched.lacks_erased);
-        if lacks && applied < self.ledger.erased_at() {
+        if lacks_erased && applied < self.ledger.erased_at() {
             return Ok(());
         }
         let Some(expected) = self.ledger.hash_at(applied) else {
@@ -364,12 +364,12 @@ impl Checks {
             format!("lost: {missing:?}")
         })?;
         let rebuilt = self.ledger.rebuild();
-        let is_removed: BTreeSet<HostId> = hosts
+        let removed_hosts: BTreeSet<HostId> = hosts
             .keys()
             .copied()
             .filter(|id| self.is_removed(*id))
             .collect();
-        for (id, host) in hosts.iter().filter(|(id, _)| !is_removed.contains(id)) {
+        for (id, host) in hosts.iter().filter(|(id, _)| !removed_hosts.contains(id)) {
             let Some(node) = host.node() else { continue };
             ensure(
                 node.applied() == self.ledger.last(),
@@ -390,13 +390,13 @@ impl Checks {
                 self.ledger.take(*id, entry, &mut self.observations)?;
             }
         }
-        let up: Vec<(HostId, &Host)> = hosts
+        let running_hosts: Vec<(HostId, &Host)> = hosts
             .iter()
-            .filter(|(id, host)| host.is_up() && !is_removed.contains(id))
+            .filter(|(id, host)| host.is_up() && !removed_hosts.contains(id))
             .map(|(id, host)| (*id, host))
             .collect();
-        disks::check(&up)?;
-        disks::check_erased(&self.ledger, &up)
+        disks::check(&running_hosts)?;
+        disks::check_erased(&self.ledger, &running_hosts)
     }
 }
 

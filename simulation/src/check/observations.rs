@@ -73,10 +73,10 @@ impl Observations {
         number: ObservationNumber,
         index: LogIndex,
     ) -> Result<(), Violation> {
-        let by = self.made.get(&number).map(|(host, _)| *host);
-        ensure(by == Some(host), Checker::Observations, || {
+        let observer = self.made.get(&number).map(|(host, _)| *host);
+        ensure(observer == Some(host), Checker::Observations, || {
             format!(
-                "entry {index} has observation {} of host {by:?} as host {host}'s",
+                "entry {index} has observation {} of host {observer:?} as host {host}'s",
                 number.0
             )
         })?;
@@ -114,11 +114,11 @@ impl Observations {
             let detail = format!("host {host} spools an unknown observation as {sequence}");
             return Err(Violation::new(Checker::Observations, detail));
         };
-        let of = match room {
+        let records = match room {
             Room::There => &mut self.spooled,
             Room::None => &mut self.refused,
         };
-        of.insert(
+        records.insert(
             number,
             Spooled {
                 host,
@@ -143,15 +143,15 @@ impl Observations {
         is_owed: &dyn Fn(HostId) -> bool,
     ) -> Vec<ObservationNumber> {
         let is_missing = |number: &ObservationNumber| !self.recorded.contains_key(number);
-        let is_said = |number: &ObservationNumber| {
+        let is_reported_lost = |number: &ObservationNumber| {
             self.refused
                 .get(number)
                 .is_some_and(|refused| self.is_lost(refused))
         };
-        let seen = self.made.iter().filter(|(number, (host, process_id))| {
+        let in_memory = self.made.iter().filter(|(number, (host, process_id))| {
             is_missing(number)
                 && is_owed(*host)
-                && !is_said(number)
+                && !is_reported_lost(number)
                 && !self.spooled.contains_key(number)
                 && hosts
                     .get(host)
@@ -164,8 +164,10 @@ impl Observations {
                 && hosts.get(&spooled.host).is_some_and(is_readable)
                 && !(self.may_lose(spooled) && self.is_lost(spooled))
         });
-        let seen = seen.map(|(number, _)| *number);
-        seen.chain(spooled.map(|(number, _)| *number)).collect()
+        let in_memory = in_memory.map(|(number, _)| *number);
+        in_memory
+            .chain(spooled.map(|(number, _)| *number))
+            .collect()
     }
 
     /// Whether a record may be lost: a full spool may drop failed authentications, and a damaged
@@ -180,17 +182,17 @@ impl Observations {
     }
 
     pub(super) fn describe(&self, missing: &[ObservationNumber]) -> String {
-        let told = missing.iter().take(TOLD);
-        let told: Vec<_> = told
+        let examples = missing.iter().take(TOLD);
+        let examples: Vec<_> = examples
             .map(|number| (number.0, self.made.get(number), self.spooled.get(number)))
             .collect();
-        format!("{} missing: {told:?}", missing.len())
+        format!("{} missing: {examples:?}", missing.len())
     }
 
     fn is_lost(&self, spooled: &Spooled) -> bool {
         let Spooled { host, sequence, .. } = spooled;
         self.lost
             .iter()
-            .any(|(of, from, to)| of == host && (from..=to).contains(&sequence))
+            .any(|(lost_host, from, to)| lost_host == host && (from..=to).contains(&sequence))
     }
 }

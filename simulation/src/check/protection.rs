@@ -133,14 +133,16 @@ impl Protection {
     pub(super) fn check(&self, host: HostId, model: &Model) -> Result<(), Violation> {
         let now = model.last_accepted_at();
         let plan = firewall::desired(model, host, now);
-        let of = |soft: bool| -> BTreeMap<IpAddr, Timestamp> {
-            let some = self
+        let blocks_of = |is_soft: bool| -> BTreeMap<IpAddr, Timestamp> {
+            let matching = self
                 .blocked(now)
-                .filter(|(_, sanction, _)| (*sanction <= Sanction::SoftBlock) == soft);
-            some.map(|(address, _, until)| (address, until)).collect()
+                .filter(|(_, sanction, _)| (*sanction <= Sanction::SoftBlock) == is_soft);
+            matching
+                .map(|(address, _, until)| (address, until))
+                .collect()
         };
-        same(host, "blocks", &plan.blocked, &of(false))?;
-        same(host, "softly blocks", &plan.soft_blocked, &of(true))?;
+        same(host, "blocks", &plan.blocked, &blocks_of(false))?;
+        same(host, "softly blocks", &plan.soft_blocked, &blocks_of(true))?;
         let in_force = |(address, (is_manual, _)): &(&IpAddr, &(bool, Option<Timestamp>))| {
             self.is_denied(address, now) && (*is_manual || !self.is_allowed(address, now))
         };
@@ -179,23 +181,23 @@ impl Protection {
         let desired = live(firewall::desired(model, id, now), now);
         let kernel = live(kernel.clone(), now);
         // If a stronger rule expires, a weaker one takes effect with the next convergence.
-        let softly = |(address, until): (&IpAddr, &Timestamp)| {
+        let is_desired_soft_block = |(address, until): (&IpAddr, &Timestamp)| {
             desired.soft_blocked.get(address) == Some(until)
         };
-        let firmly =
+        let is_desired_block =
             |(address, until): (&IpAddr, &Timestamp)| desired.blocked.get(address) == Some(until);
         let has_ended = |address: &IpAddr| {
             let network = IpNet::from(*address);
-            let ended = |held: &BTreeSet<IpNet>, wanted: &BTreeSet<IpNet>| {
-                held.contains(&network) && !wanted.contains(&network)
+            let ended = |in_kernel: &BTreeSet<IpNet>, wanted: &BTreeSet<IpNet>| {
+                in_kernel.contains(&network) && !wanted.contains(&network)
             };
             ended(&kernel.allowed, &desired.allowed) || ended(&kernel.denied, &desired.denied)
         };
         let is_there =
             |address: &IpAddr| kernel.blocked.contains_key(address) || has_ended(address);
-        let is_right = kernel.blocked.iter().all(firmly)
+        let is_right = kernel.blocked.iter().all(is_desired_block)
             && desired.blocked.keys().all(is_there)
-            && kernel.soft_blocked.iter().all(softly)
+            && kernel.soft_blocked.iter().all(is_desired_soft_block)
             && kernel.denied.is_subset(&desired.denied);
         ensure(is_right, Checker::Kernel, || {
             format!("host {id}'s kernel drops {kernel:?}, the plan says {desired:?}")

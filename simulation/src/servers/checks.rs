@@ -77,7 +77,7 @@ impl Checks {
             && events
                 .iter()
                 .any(|event| matches!(event, ComputeEvent::LeftoversNoted(_)));
-        let before: Vec<RecoveryPoint> = if may_prune {
+        let points_before: Vec<RecoveryPoint> = if may_prune {
             self.model.compute().points().cloned().collect()
         } else {
             Vec::new()
@@ -148,7 +148,7 @@ impl Checks {
                     .leftovers()
                     .any(|(left, _)| (left.server, left.place.host) == (*server, *host))
         });
-        check_pruned(&before, state, &events)?;
+        check_pruned(&points_before, state, &events)?;
         check_owners(state)?;
         check_data(state, machines)
     }
@@ -235,44 +235,52 @@ impl Checks {
         };
         let former = if server.place == *to { at } else { to };
         let writes = |place: &PoolRef| Some(machines.store(place)?.volume(id, &place.pool)?.writes);
-        let made = writes(former);
-        let brought = writes(&server.place);
+        let former_writes = writes(former);
+        let new_writes = writes(&server.place);
         let runs_on = machines
             .engines
             .get(&former.host)
             .is_some_and(|engine| engine.guests.contains_key(&id));
         // A reverted move keeps what the server may have written at its target.
-        let left = state.leftovers().map(|(left, _)| left).find(|left| {
-            left.server == id
-                && left.place == *former
-                && matches!(left.remains, LeftoverKind::Diverged(..))
-        });
-        let is_kept = left.is_some() && task.is_some_and(|task| task.cause.is_some());
+        let leftover = state
+            .leftovers()
+            .map(|(leftover, _)| leftover)
+            .find(|leftover| {
+                leftover.server == id
+                    && leftover.place == *former
+                    && matches!(leftover.remains, LeftoverKind::Diverged(..))
+            });
+        let is_kept = leftover.is_some() && task.is_some_and(|task| task.cause.is_some());
         if is_kept {
-            self.to_keep.extend(left.cloned().zip(made));
+            self.to_keep.extend(leftover.cloned().zip(former_writes));
         }
         // A machine that has moved live writes at its target before the log knows.
-        let has_gone_on = task.is_some_and(Task::is_live) && made < brought;
+        let has_gone_on = task.is_some_and(Task::is_live) && former_writes < new_writes;
         holds(
-            (made == brought || has_gone_on || is_kept) && !runs_on,
+            (former_writes == new_writes || has_gone_on || is_kept) && !runs_on,
             || {
                 format!(
-                    "a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}"
+                    "a move brings {new_writes:?} of {former_writes:?} writes; its former host runs on: {runs_on}"
                 )
             },
         )
     }
 
     /// Checks that the volume of a reverted move is now a recovery point in the log.
-    fn check_kept(&mut self, left: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
-        let (Some(made), LeftoverKind::Diverged(_, id)) = (self.to_keep.remove(left), left.remains)
+    fn check_kept(&mut self, leftover: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
+        let (Some(expected_writes), LeftoverKind::Diverged(_, id)) =
+            (self.to_keep.remove(leftover), leftover.remains)
         else {
             return Ok(());
         };
-        let point = self.model.compute().point(left.server, id, &left.place);
-        let kept = point.and_then(|point| machines.store(&left.place)?.snapshots.get(&key(point)));
-        holds(Some(&made) <= kept, || {
-            format!("{left:?} keeps {kept:?} of {made} writes")
+        let point = self
+            .model
+            .compute()
+            .point(leftover.server, id, &leftover.place);
+        let kept_writes =
+            point.and_then(|point| machines.store(&leftover.place)?.snapshots.get(&key(point)));
+        holds(Some(&expected_writes) <= kept_writes, || {
+            format!("{leftover:?} keeps {kept_writes:?} of {expected_writes} writes")
         })
     }
 
@@ -289,16 +297,15 @@ impl Checks {
                 .keys()
                 .filter(|server| engine.is_plugged_in(**server, now))
             {
-                let is_twice = || {
-                    machines
-                        .engines
-                        .iter()
-                        .any(|(other, its)| other != host && its.is_plugged_in(*server, now))
+                let runs_twice = || {
+                    machines.engines.iter().any(|(other, other_engine)| {
+                        other != host && other_engine.is_plugged_in(*server, now)
+                    })
                 };
                 if self.forced.contains(&(*server, *host)) {
-                    self.work.exempted.forced |= u64::from(is_twice());
+                    self.work.exempted.forced |= u64::from(runs_twice());
                 } else if self.spares_unwatched && engine.lacks_classifier && !engine.is_up() {
-                    self.work.exempted.unwatched |= u64::from(is_twice());
+                    self.work.exempted.unwatched |= u64::from(runs_twice());
                 } else {
                     let other = hosts.insert(*server, *host);
                     holds(other.is_none(), || {
@@ -321,17 +328,17 @@ impl Checks {
                 task.step()
             ));
         }
-        let left = state
+        let leftover = state
             .leftovers()
             .next()
-            .map(|(left, _)| format!("{left:?} stays"));
-        let open = || {
+            .map(|(leftover, _)| format!("{leftover:?} stays"));
+        let open_run = || {
             state
                 .plans()
                 .find_map(|plan| plan.open_run())
                 .map(|run| format!("{run:?} stays open"))
         };
-        let astray = || {
+        let wrong_server = || {
             let server = state.servers().find(|server| {
                 !is_as_wanted(state, server, machines, now) && !awaits_rollback(state, server)
             })?;
@@ -342,7 +349,7 @@ impl Checks {
                 Some(format!("host {host} {}", stray(state, *host, engine)?))
             })
         };
-        let absent = || {
+        let absent_host = || {
             let is_back = |host: &&HostId| state.host(**host).is_some() && !state.is_away(**host);
             machines
                 .engines
@@ -350,9 +357,10 @@ impl Checks {
                 .find(|host| !is_back(host))
                 .map(|host| format!("host {host} is not back"))
         };
-        left.or_else(open)
-            .or_else(absent)
-            .or_else(astray)
+        leftover
+            .or_else(open_run)
+            .or_else(absent_host)
+            .or_else(wrong_server)
             .or_else(stray)
             .or_else(|| stray_in_ceph(state, machines.ceph))
             .or_else(|| Some(check_data(state, machines).err()?.detail))
@@ -421,16 +429,16 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
             .keys()
             .find(|id| !is_used(id, SHARED) && !has_points(id)))
         .or(engine.disk.drafts.first());
-    let is_named = |held: &Key| {
+    let is_named = |snapshot_key: &Key| {
         state
             .points()
-            .any(|point| point.place.host == host && key(point) == *held)
+            .any(|point| point.place.host == host && key(point) == *snapshot_key)
     };
     let snapshot = engine
         .disk
         .snapshots
         .keys()
-        .find(|held| !is_named(held))
+        .find(|snapshot_key| !is_named(snapshot_key))
         .or(engine.disk.spools.first());
     let volume = volume.map(|server| format!("keeps a volume of {server}"));
     volume.or(snapshot.map(|snapshot| format!("keeps the snapshot {snapshot:?}")))
@@ -451,7 +459,7 @@ fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<S
     let snapshot = store
         .snapshots
         .keys()
-        .find(|held| state.points().all(|point| key(point) != **held));
+        .find(|snapshot_key| state.points().all(|point| key(point) != **snapshot_key));
     let snapshot = snapshot
         .or(store.spools.first())
         .map(|key| format!("Ceph keeps the snapshot {key:?}"));
@@ -462,7 +470,7 @@ fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<S
 
 /// Checks that housekeeping removes a point only with its server, or when a newer one exists.
 fn check_pruned(
-    before: &[RecoveryPoint],
+    points_before: &[RecoveryPoint],
     state: &Compute,
     events: &[&ComputeEvent],
 ) -> Result<(), Violation> {
@@ -472,7 +480,7 @@ fn check_pruned(
             SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)
         )
     };
-    for old in before
+    for old in points_before
         .iter()
         .filter(is_kept)
         .filter(|old| state.point(old.server, old.id, &old.place).is_none())
@@ -495,7 +503,7 @@ fn check_pruned(
                 || (is_of_defaults && matches!(new.purpose, SnapshotPurpose::Replica(_)))
         };
         let is_older = |peer: &RecoveryPoint| {
-            before
+            points_before
                 .iter()
                 .take_while(|earlier| *earlier != old)
                 .any(|earlier| earlier == peer)
@@ -523,11 +531,11 @@ fn check_owners(state: &Compute) -> Result<(), Violation> {
     let mut addresses = BTreeSet::new();
     let mut macs = BTreeSet::new();
     for Server { profile, .. } in state.servers() {
-        let is_own = profile
+        let is_unique = profile
             .addresses()
             .all(|address| addresses.insert(address.address))
             && profile.nics.iter().all(|nic| macs.insert(nic.mac.0));
-        holds(is_own && names.insert(&profile.name), || {
+        holds(is_unique && names.insert(&profile.name), || {
             format!("another server has a part of {profile:?}")
         })?;
     }
@@ -543,7 +551,7 @@ fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> 
         holds(is_there, || format!("lost: {point:?}"))?;
     }
     for server in state.servers() {
-        let exemptions = |task: &Task| {
+        let is_exempting = |task: &Task| {
             task.server() == Some(server.id) && (task.creates_server() || task.work == Kind::Delete)
         };
         let is_there = machines
@@ -551,7 +559,7 @@ fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> 
             .and_then(|store| store.volume(server.id, &server.place.pool))
             .is_some();
         holds(
-            is_there || state.open_tasks().any(exemptions) || awaits_rollback(state, server),
+            is_there || state.open_tasks().any(is_exempting) || awaits_rollback(state, server),
             || format!("no volume: {server:?}"),
         )?;
     }

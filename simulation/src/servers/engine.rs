@@ -229,14 +229,14 @@ impl Engine {
             .map(|(server, _)| server)
             .chain(&grant.released)
             .chain(&grant.revoked);
-        let before =
+        let old_gates =
             BTreeMap::from_iter(renewed.filter_map(|server| self.gates.remove_entry(server)));
         for fenced_server in grant
             .fenced
             .iter()
             .filter(|server| !grant.revoked.contains(&server.server))
         {
-            let mut gate = before
+            let mut gate = old_gates
                 .get(&fenced_server.server)
                 .map(|entry| entry.1)
                 .unwrap_or_default();
@@ -595,8 +595,8 @@ impl Engine {
             }
             EngineRequest::IsUnchanged(EpochToken { server, .. }, point, _) => {
                 let (pool, writes) = self.find(ceph, *server)?.ok_or_else(missing)?;
-                let held = self.view(ceph, &pool).snapshot(&pool, *server, *point);
-                return Ok(EngineResponse::Unchanged(held == Ok(writes)));
+                let snapshot_writes = self.view(ceph, &pool).snapshot(&pool, *server, *point);
+                return Ok(EngineResponse::Unchanged(snapshot_writes == Ok(writes)));
             }
             EngineRequest::DropSnapshot {
                 server,

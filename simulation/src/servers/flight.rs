@@ -109,7 +109,7 @@ impl Site {
         if let Some(engine) = self.engines.get_mut(&host)
             && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= context.now)
         {
-            let _unheard = engine.finish(&mut self.ceph, &request, context.now);
+            let _unawaited_answer = engine.finish(&mut self.ceph, &request, context.now);
         }
         let late = self
             .engines
@@ -199,9 +199,9 @@ impl Site {
                 .transpose()
                 .map(|answer| planned.report(answer)),
         };
-        let sending = self.time_to_send(host, &planned.action).unwrap_or_default();
+        let send_time = self.time_to_send(host, &planned.action).unwrap_or_default();
         flight.has_begun = true;
-        flight.due = context.now + self.delay().max(sending);
+        flight.due = context.now + self.delay().max(send_time);
         report.map_or(FlightStatus::Pending, FlightStatus::Finished)
     }
 
@@ -254,19 +254,19 @@ impl Site {
 
     /// How long a transfer takes if it sends a full copy of its server.
     fn time_to_send(&self, host: HostId, action: &Action) -> Option<Duration> {
-        let Action::Transfer(sent) = action else {
+        let Action::Transfer(request) = action else {
             return None;
         };
         let bytes = self
             .sizes
-            .get(&sent.epoch_token.server)
+            .get(&request.epoch_token.server)
             .copied()
             .unwrap_or(NEW_SERVER_BYTES);
         let ends = [
-            (host, sent.from_pool.as_str()),
-            (sent.to_host, &sent.to_pool),
+            (host, request.from_pool.as_str()),
+            (request.to_host, &request.to_pool),
         ];
-        (!self.have_common_snapshot(sent.epoch_token.server, ends))
+        (!self.have_common_snapshot(request.epoch_token.server, ends))
             .then(|| Duration::from_secs(bytes / LINK_BYTES_A_SECOND))
     }
 
@@ -299,7 +299,7 @@ impl Site {
             .ok_or_else(|| problem(ProblemCode::Missing))?;
         let request = match &flight.planned.action {
             Action::Both(first, second) => {
-                let _whatever = engine.finish(&mut self.ceph, first, now);
+                let _first_answer = engine.finish(&mut self.ceph, first, now);
                 second
             }
             Action::Request(request, _)
@@ -331,7 +331,7 @@ impl Site {
     fn migrate(
         &mut self,
         host: HostId,
-        machine: &LiveMove,
+        live_move: &LiveMove,
         flight: &mut Flight,
         context: &StepContext<'_>,
     ) -> Option<Result<EngineResponse, Problem>> {
@@ -339,7 +339,7 @@ impl Site {
             from,
             epoch_token,
             definition,
-        } = machine;
+        } = live_move;
         let is_connected =
             context.states.contains_key(from) && !context.cut.contains(&(*from, host));
         if !flight.has_begun {
@@ -353,7 +353,7 @@ impl Site {
         }
         let target = self.engines.get_mut(&host)?;
         if is_connected && let Some(writes) = flight.handed_over {
-            let _fenced = target.take_in(&mut self.ceph, *epoch_token, definition, writes);
+            let _arrival_result = target.take_in(&mut self.ceph, *epoch_token, definition, writes);
         }
         let answer = target.finish(
             &mut self.ceph,
@@ -372,11 +372,11 @@ impl Site {
     fn is_accepted(
         &mut self,
         host: HostId,
-        sent: &TransferRequest,
+        request: &TransferRequest,
         flight: &Flight,
         context: &StepContext<'_>,
     ) -> Option<bool> {
-        let to = sent.to_host;
+        let to = request.to_host;
         let is_open = self.engines.get(&to)?.is_up() && !context.cut.contains(&(host, to));
         if !is_open {
             return Some(false);
@@ -391,15 +391,15 @@ impl Site {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
         Some(
-            expected_transfer(state, host, sent.task, sent.epoch_token.server)
-                .is_some_and(|wanted| wanted == *sent),
+            expected_transfer(state, host, request.task, request.epoch_token.server)
+                .is_some_and(|wanted| wanted == *request),
         )
     }
 
     fn snapshot(
         &mut self,
         host: HostId,
-        sent: &TransferRequest,
+        request: &TransferRequest,
         now: Duration,
     ) -> Result<EngineResponse, Problem> {
         let engine = self
@@ -408,7 +408,7 @@ impl Site {
             .ok_or_else(|| problem(ProblemCode::Missing))?;
         engine.finish(
             &mut self.ceph,
-            &EngineRequest::Snapshot(sent.epoch_token, sent.point),
+            &EngineRequest::Snapshot(request.epoch_token, request.point),
             now,
         )
     }
@@ -417,23 +417,27 @@ impl Site {
     fn transfer(
         &mut self,
         host: HostId,
-        sent: &TransferRequest,
+        request: &TransferRequest,
         flight: &Flight,
     ) -> Result<Option<Output>, Problem> {
         let missing = || problem(ProblemCode::Missing);
-        let key = |pool: &String| (pool.clone(), sent.epoch_token.server, sent.point);
+        let key = |pool: &String| (pool.clone(), request.epoch_token.server, request.point);
         let source = self.engines.get_mut(&host).ok_or_else(missing)?;
-        source.admit(sent.epoch_token)?;
+        source.admit(request.epoch_token)?;
         let writes = *source
-            .store(&mut self.ceph, &sent.from_pool, sent.epoch_token.server)?
+            .store(
+                &mut self.ceph,
+                &request.from_pool,
+                request.epoch_token.server,
+            )?
             .snapshots
-            .get(&key(&sent.from_pool))
+            .get(&key(&request.from_pool))
             .ok_or_else(missing)?;
-        let target = self.engines.get_mut(&sent.to_host).ok_or_else(missing)?;
-        let key = key(&sent.to_pool);
-        target.admit_stream(sent.epoch_token)?;
-        let target = target.store(&mut self.ceph, &sent.to_pool, sent.epoch_token.server)?;
-        if sent.is_return && !flight.has_begun {
+        let target = self.engines.get_mut(&request.to_host).ok_or_else(missing)?;
+        let key = key(&request.to_pool);
+        target.admit_stream(request.epoch_token)?;
+        let target = target.store(&mut self.ceph, &request.to_pool, request.epoch_token.server)?;
+        if request.is_return && !flight.has_begun {
             target.dropped.remove(&key);
         }
         target.refuse_dropped(&key)?;
@@ -452,7 +456,7 @@ impl Site {
             limiter: Limiter::TooLittleData,
         };
         Ok(Some(Output::Sent(Transfer {
-            base: sent.expected_base,
+            base: request.expected_base,
             fallback: None,
             resumed_from: 0,
             rate,

@@ -108,16 +108,19 @@ pub fn matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
 
 /// Like [`matrix`], for the tasks with a shared pool.
 pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
-    let mut beside = prepare()?;
+    let mut server_in_local_pool = prepare()?;
     [HOME, STANDBY, VAULT]
         .into_iter()
-        .try_for_each(|host| submit(&mut beside, users::shared_pool(host)))?;
-    beside.settle()?;
-    let mut inside = beside.clone();
-    begin(&mut inside, Kind::ChangePool).and_then(|_| inside.settle())?;
-    let shared = SHARED_KINDS.map(|kind| (kind, &inside, "Shared"));
+        .try_for_each(|host| submit(&mut server_in_local_pool, users::shared_pool(host)))?;
+    server_in_local_pool.settle()?;
+    let mut server_in_shared_pool = server_in_local_pool.clone();
+    begin(&mut server_in_shared_pool, Kind::ChangePool)
+        .and_then(|_| server_in_shared_pool.settle())?;
+    let shared = SHARED_KINDS.map(|kind| (kind, &server_in_shared_pool, "Shared"));
     run(
-        shared.into_iter().chain([(Kind::ChangePool, &beside, "")]),
+        shared
+            .into_iter()
+            .chain([(Kind::ChangePool, &server_in_local_pool, "")]),
         one_in,
     )
 }
@@ -128,7 +131,7 @@ fn run<'a>(
     one_in: u64,
 ) -> Result<BTreeMap<String, Work>, Violation> {
     let mut cases = 0_u64;
-    let mut all = BTreeMap::<String, Work>::new();
+    let mut work_by_kind = BTreeMap::<String, Work>::new();
     for (kind, ready, prefix) in kinds {
         let mut plain = ready.clone();
         let id = begin(&mut plain, kind)?;
@@ -138,10 +141,10 @@ fn run<'a>(
             .iter()
             .flat_map(|step| moments.map(|moment| (*step, moment)))
         {
-            let Some(doer) = reach(&mut plain, id, step, moment)? else {
+            let Some(acting_host) = reach(&mut plain, id, step, moment)? else {
                 continue;
             };
-            for interference in interferences(task(&plain, id)?, doer) {
+            for interference in interferences(task(&plain, id)?, acting_host) {
                 cases += 1;
                 if !cases.is_multiple_of(one_in) {
                     continue;
@@ -157,7 +160,8 @@ fn run<'a>(
                         Violation::new(checker, format!("{}\n{case}: {detail}", tail.join("\n")))
                     },
                 )?;
-                all.entry(format!("{prefix}{kind:?}"))
+                work_by_kind
+                    .entry(format!("{prefix}{kind:?}"))
                     .or_default()
                     .add(&work);
             }
@@ -169,7 +173,7 @@ fn run<'a>(
             format!("{prefix}{kind:?} ends with {end:?} without any fault")
         })?;
     }
-    Ok(all)
+    Ok(work_by_kind)
 }
 
 /// A cluster with one server, one recovery point and one backup. The next copies replace these two.
@@ -207,9 +211,9 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
 }
 
 pub(super) fn submit(plain: &mut PlainCluster, command: ComputeCommand) -> Result<(), Violation> {
-    let refused = plain.ask(HOME, command)?;
-    ensure(refused.is_none(), Checker::Servers, || {
-        format!("a command is refused: {refused:?}")
+    let rejection = plain.ask(HOME, command)?;
+    ensure(rejection.is_none(), Checker::Servers, || {
+        format!("a command is refused: {rejection:?}")
     })
 }
 
@@ -223,11 +227,11 @@ fn task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
 
 pub(super) fn until<T>(
     plain: &mut PlainCluster,
-    level: impl Fn(&PlainCluster) -> Option<T>,
+    probe: impl Fn(&PlainCluster) -> Option<T>,
 ) -> Result<T, Violation> {
     let end = plain.now + SETTLED_WITHIN;
     while plain.now < end {
-        if let Some(found) = level(plain) {
+        if let Some(found) = probe(plain) {
             return Ok(found);
         }
         plain.step()?;
@@ -462,28 +466,29 @@ fn reach(
 ) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
-        let doer = plain
+        let acting_host = plain
             .site
             .shells
             .iter()
             .find(|(_, shell)| shell.moment(&name) == Some(moment));
         let has_lapsed = plain.state().task(id)?.output_of(step) == Some(&Output::Lapsed);
         let is_left_out = !plain.state().task(id)?.steps().contains(&step);
-        (doer.is_some() || has_lapsed || is_left_out).then(|| doer.map(|(host, _)| *host))
+        (acting_host.is_some() || has_lapsed || is_left_out)
+            .then(|| acting_host.map(|(host, _)| *host))
     })
 }
 
-fn interferences(task: &Task, doer: HostId) -> Vec<Interference> {
+fn interferences(task: &Task, acting_host: HostId) -> Vec<Interference> {
     let other = [task.at.host]
         .into_iter()
         .chain(task.work.target().map(|to| to.host))
-        .find(|host| *host != doer);
+        .find(|host| *host != acting_host);
     let disruptions = |host| {
         DISRUPTIONS.into_iter().flat_map(move |disruption| {
             ABSENCES.map(|time| Interference::Disruption(host, disruption, time))
         })
     };
-    [doer]
+    [acting_host]
         .into_iter()
         .chain(other)
         .flat_map(disruptions)

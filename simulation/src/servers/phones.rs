@@ -54,9 +54,9 @@ pub(super) struct Phones {
 }
 
 impl Phones {
-    pub(super) fn has(&self, host: HostId, flaw: PathFault) -> bool {
-        self.path_faults.get(&host) == Some(&flaw)
-            || (flaw == PathFault::Unplugged && self.without_uplink.contains(&host))
+    pub(super) fn has(&self, host: HostId, fault: PathFault) -> bool {
+        self.path_faults.get(&host) == Some(&fault)
+            || (fault == PathFault::Unplugged && self.without_uplink.contains(&host))
     }
 
     pub(super) fn reaches_router(&self, host: HostId, now: Duration) -> bool {
@@ -136,10 +136,11 @@ impl Engine {
     }
 
     fn hear(&mut self, network: &str, frame: &Frame, now: Duration) -> Vec<AgentAction> {
-        let mut acts = Vec::new();
-        let held = self.held();
-        self.agent.hear(network, frame, &held, now, &mut acts);
-        acts
+        let mut actions = Vec::new();
+        let local_servers = self.held();
+        self.agent
+            .hear(network, frame, &local_servers, now, &mut actions);
+        actions
     }
 
     /// Simulates how the kernel and the guests handle a frame. Returns their answer.
@@ -177,19 +178,19 @@ impl Site {
     /// Runs the agents of all machines that have power, and delivers their frames at once.
     pub(super) fn pass_frames(&mut self, now: Duration) {
         self.pass_traffic(now);
-        let mut acts = VecDeque::new();
+        let mut pending_actions = VecDeque::new();
         for (host, engine) in self
             .engines
             .iter_mut()
             .filter(|(host, engine)| self.phones.has_working_agent(**host) && engine.has_power())
         {
-            let held = engine.held();
+            let local_servers = engine.held();
             let mut actions = Vec::new();
-            engine.agent.tick(&held, now, &mut actions);
-            acts.extend(actions.into_iter().map(|act| (*host, act)));
+            engine.agent.tick(&local_servers, now, &mut actions);
+            pending_actions.extend(actions.into_iter().map(|act| (*host, act)));
         }
         for _ in 0..MAX_FRAMES {
-            let Some((host, act)) = acts.pop_front() else {
+            let Some((host, act)) = pending_actions.pop_front() else {
                 return;
             };
             let gates = self.engines.get_mut(&host).map(|engine| &mut engine.gates);
@@ -205,7 +206,7 @@ impl Site {
                         .and_modify(|(_, gate)| gate.epoch = gate.epoch.max(epoch));
                 }
                 (AgentAction::Send(network, frame), _) => {
-                    acts.extend(self.deliver(host, &network, &frame, now))
+                    pending_actions.extend(self.deliver(host, &network, &frame, now))
                 }
                 (AgentAction::AskSip(target), _) => self.ask_by_sip(host, &target, now),
                 (_, None) => {}
@@ -265,7 +266,7 @@ impl Site {
         frame: &Frame,
         now: Duration,
     ) -> Vec<(HostId, AgentAction)> {
-        let mut acts = Vec::new();
+        let mut actions = Vec::new();
         let mut answers = Vec::new();
         match frame {
             Frame::Loop => {
@@ -297,7 +298,7 @@ impl Site {
                 for (to, engine) in reached {
                     answers.extend(engine.pass_ports(frame, now));
                     if *to != from && is_for_agents && self.phones.has_working_agent(*to) {
-                        acts.extend(
+                        actions.extend(
                             engine
                                 .hear(network, frame, now)
                                 .into_iter()
@@ -308,13 +309,13 @@ impl Site {
             }
         }
         if let Some(engine) = self.engines.get_mut(&from) {
-            acts.extend(
+            actions.extend(
                 answers
                     .iter()
                     .flat_map(|answer| engine.hear(network, answer, now))
                     .map(|act| (from, act)),
             );
         }
-        acts
+        actions
     }
 }

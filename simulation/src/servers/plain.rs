@@ -216,7 +216,7 @@ impl PlainCluster {
 
     fn live(&mut self) -> Result<(), Violation> {
         self.site.enable_faults();
-        let faults = 5 + self.prng.below(40);
+        let faults_per_mille = 5 + self.prng.below(40);
         while self.now < ROUGH {
             let host = HostId::new(1 + self.prng.below(3));
             let disruption = if self.prng.chance_per_mille(150) {
@@ -224,7 +224,7 @@ impl PlainCluster {
             } else {
                 self.prng.pick(&DISRUPTIONS).copied()
             };
-            let is_injected = disruption.is_some() && self.prng.chance_per_mille(faults);
+            let is_injected = disruption.is_some() && self.prng.chance_per_mille(faults_per_mille);
             if self.prng.chance_per_mille(10) {
                 self.elect();
             }
@@ -304,16 +304,16 @@ impl PlainCluster {
 
     /// Runs the simulation until every host is back and the engines match the log.
     pub(super) fn settle(&mut self) -> Result<(), Violation> {
-        let back = self
+        let all_back_at = self
             .hosts
             .values()
             .map(|host| host.lags_until.max(host.cut_until).max(host.down_until))
             .max()
             .unwrap_or_default();
-        let end = self.now.max(back) + SETTLED_WITHIN;
+        let end = self.now.max(all_back_at) + SETTLED_WITHIN;
         loop {
             self.step()?;
-            if back < self.now
+            if all_back_at < self.now
                 && self
                     .in_flight
                     .iter()
@@ -332,7 +332,7 @@ impl PlainCluster {
         let now = self.now;
         self.deliver()?;
         self.run_housekeeping()?;
-        let last = self.states.len() - 1;
+        let newest_state = self.states.len() - 1;
         let unplugged = self
             .hosts
             .iter()
@@ -359,7 +359,7 @@ impl PlainCluster {
             } else {
                 host.heard_at = now;
                 host.applied = if host.lags_until <= now {
-                    last
+                    newest_state
                 } else {
                     host.applied
                 };
@@ -370,11 +370,11 @@ impl PlainCluster {
         }
         for (host, request) in self.site.step(&context)? {
             if let Request::End(absence) = request {
-                let away = self
+                let downtime = self
                     .hosts
                     .get_mut(&host)
                     .and_then(|host| host.absence.take());
-                let away = away.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
+                let downtime = downtime.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
                 self.inject(
                     host,
                     if absence == LeaseAbsence::ShutDown {
@@ -382,7 +382,7 @@ impl PlainCluster {
                     } else {
                         Disruption::Process
                     },
-                    away,
+                    downtime,
                 );
                 continue;
             }
@@ -398,7 +398,8 @@ impl PlainCluster {
                 .is_some_and(|host| host.cut_until <= now)
             {
                 self.leader.0.heard(host, now);
-                self.in_flight.push((now + delay, last, host, request));
+                self.in_flight
+                    .push((now + delay, newest_state, host, request));
             }
         }
         Ok(())
@@ -406,7 +407,7 @@ impl PlainCluster {
 
     fn deliver(&mut self) -> Result<(), Violation> {
         let now = self.now;
-        for (_, last, id, request) in self
+        for (_, newest_state, id, request) in self
             .in_flight
             .extract_if(.., |(at, ..)| *at <= now)
             .collect::<Vec<_>>()
@@ -417,7 +418,7 @@ impl PlainCluster {
             match request {
                 Request::Submit(command) => drop(self.ask(id, *command)?),
                 Request::Confirm(asked_at) => {
-                    host.applied = host.applied.max(last);
+                    host.applied = host.applied.max(newest_state);
                     self.site.confirmed(id, asked_at);
                 }
                 Request::End(_) => {}
@@ -469,9 +470,9 @@ impl PlainCluster {
     }
 
     fn lead(&mut self, body: CommandBody) -> Result<(), Violation> {
-        let refused = self.decide(HostId::new(1), HOUSEKEEPING, body)?;
-        ensure(refused.is_none(), Checker::Running, || {
-            format!("the leader is refused: {refused:?}")
+        let rejection = self.decide(HostId::new(1), HOUSEKEEPING, body)?;
+        ensure(rejection.is_none(), Checker::Running, || {
+            format!("the leader is refused: {rejection:?}")
         })
     }
 

@@ -70,8 +70,8 @@ pub fn scenarios() -> Result<usize, Violation> {
             plain: plain.clone(),
             pbx,
         };
-        let played = scenario(&mut fixture).and_then(|()| fixture.plain.settle());
-        played.map_err(|Violation { checker, detail }| {
+        let result = scenario(&mut fixture).and_then(|()| fixture.plain.settle());
+        result.map_err(|Violation { checker, detail }| {
             Violation::new(
                 checker,
                 format!(
@@ -646,14 +646,14 @@ fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> Checked 
             .map(drop)
     })?;
     fixture.ask(ComputeCommand::Run("geo".to_owned()))?;
-    let mut most = 0;
+    let mut max_open_tasks = 0;
     for _ in 0..60 {
         fixture.plain.step()?;
-        most = most.max(fixture.plain.state().open_tasks().count());
+        max_open_tasks = max_open_tasks.max(fixture.plain.state().open_tasks().count());
     }
     expect(
-        most == 3,
-        &format!("two full copies run beside the one of changes, not {most} in all"),
+        max_open_tasks == 3,
+        &format!("two full copies run beside the one of changes, not {max_open_tasks} in all"),
     )
 }
 

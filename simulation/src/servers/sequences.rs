@@ -230,20 +230,20 @@ fn play(mut world: World, steps: &[Step]) -> Verdict {
 
 /// Leaves steps out for as long as the check still fails.
 pub fn shrink(mut steps: Vec<Step>, check: Check) -> Vec<Step> {
-    let mut length = steps.len().div_ceil(2);
-    while length > 0 {
-        let before = steps.len();
-        for start in (0..before).step_by(length).rev() {
+    let mut chunk_length = steps.len().div_ceil(2);
+    while chunk_length > 0 {
+        let steps_before = steps.len();
+        for start in (0..steps_before).step_by(chunk_length).rev() {
             let mut fewer = steps.clone();
-            fewer.drain(start..steps.len().min(start + length));
+            fewer.drain(start..steps.len().min(start + chunk_length));
             if judge(&fewer).findings.contains_key(&check) {
                 steps = fewer;
             }
         }
-        length = if length == 1 && steps.len() < before {
+        chunk_length = if chunk_length == 1 && steps.len() < steps_before {
             1
         } else {
-            length / 2
+            chunk_length / 2
         };
     }
     steps

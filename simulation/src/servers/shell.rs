@@ -234,7 +234,7 @@ impl Site {
         let is_confirmed = shell.confirming <= shell.confirmed_at;
         if shell
             .confirming
-            .take_if(|asked| is_confirmed || *asked + CONFIRM_WITHIN <= at.now)
+            .take_if(|asked_at| is_confirmed || *asked_at + CONFIRM_WITHIN <= at.now)
             .is_some()
         {
             reconciler.leases.confirmed(*at, is_confirmed, effects);
@@ -339,11 +339,11 @@ impl Site {
             return;
         }
         let watch = shell.watch.get_or_insert(Watch::new(*host));
-        let mut found = Default::default();
+        let mut findings = Default::default();
         let orders = watch.orders(at.compute, &unheard, at.now);
         if engine.is_up() {
             engine.agent.order(&orders, at.now);
-            found = engine.agent.findings(at.now);
+            findings = engine.agent.findings(at.now);
             if shell.prepared.replace(at.compute.revision()) != Some(at.compute.revision()) {
                 engine.startable = alone::startable(at.compute, *host);
                 engine
@@ -361,16 +361,16 @@ impl Site {
         for startable in deleted {
             engine.guests.remove(&startable.epoch_token.server);
         }
-        let ran = Vec::from_iter(
+        let alone_reports = Vec::from_iter(
             engine
                 .borrowed
                 .iter()
                 .filter_map(|startable| alone::report(at.compute, *host, startable)),
         );
         for report in watch
-            .reports(at.compute, &orders, &found, at.now)
+            .reports(at.compute, &orders, &findings, at.now)
             .into_iter()
-            .chain(ran)
+            .chain(alone_reports)
         {
             self.report(*host, report);
         }
@@ -381,7 +381,7 @@ impl Site {
         &mut self,
         host: HostId,
         seconds: u32,
-        asked: Promised,
+        requested: Promised,
         context: &StepContext<'_>,
     ) -> Promised {
         let promise = |(standby, servers)| {
@@ -397,7 +397,7 @@ impl Site {
             let reconciler = self.shells.get_mut(&standby)?.reconciler.as_mut()?;
             Some((standby, reconciler.promise(at, host, seconds, servers)))
         };
-        asked.into_iter().filter_map(promise).collect()
+        requested.into_iter().filter_map(promise).collect()
     }
 
     fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect, context: &StepContext<'_>) {

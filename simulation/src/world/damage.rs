@@ -80,12 +80,12 @@ impl World {
     }
 
     /// Damages a sector of a host while its process runs, or while it is down for some time.
-    pub(super) fn spoil(&mut self, id: HostId, spoil: Spoil, down: Option<Duration>) {
+    pub(super) fn spoil(&mut self, id: HostId, spoil: Spoil, downtime: Option<Duration>) {
         if spoil.needs_others() && !self.may_rot(id) {
             return;
         }
-        if let Some(down) = down {
-            self.crash(id, End::PowerCut, down);
+        if let Some(downtime) = downtime {
+            self.crash(id, End::PowerCut, downtime);
         }
         let Some(host) = self.hosts.get_mut(&id) else {
             return;
@@ -133,8 +133,8 @@ impl World {
             // Every host can be asked, and none can prove the seal. If the log begins after a
             // chapter, only the seal proves its content. An administrator must let the host join
             // again.
-            BootError::Repair(why)
-                if host.is_spoiled && has_ended && why.starts_with(LOST_SEAL) =>
+            BootError::Repair(reason)
+                if host.is_spoiled && has_ended && reason.starts_with(LOST_SEAL) =>
             {
                 host.health = Health::Lost;
                 self.counters.refused_starts += 1;
@@ -172,13 +172,16 @@ impl World {
 
     /// Handles a process that aborts because consensus could not read its log. The process
     /// restarts.
-    pub(super) fn abort(&mut self, id: HostId, what: &str) -> Result<(), Violation> {
-        if !what.contains(UNREADABLE) {
-            return Err(Violation::new(Checker::Running, format!("panic: {what}")));
+    pub(super) fn abort(&mut self, id: HostId, panic_text: &str) -> Result<(), Violation> {
+        if !panic_text.contains(UNREADABLE) {
+            return Err(Violation::new(
+                Checker::Running,
+                format!("panic: {panic_text}"),
+            ));
         }
         self.counters.halts += 1;
         self.trace
-            .line(self.now, format_args!("host {id}: aborts: {what}"));
+            .line(self.now, format_args!("host {id}: aborts: {panic_text}"));
         self.crash(id, End::Killed, STARTED_AGAIN);
         Ok(())
     }
@@ -216,11 +219,11 @@ impl World {
 
     /// Ends a running host, and damages its log before it restarts. There are always enough intact
     /// logs to repair it, and a log is never damaged in two places.
-    pub(super) fn rot(&mut self, id: HostId, rot: Rot, down: Duration) {
+    pub(super) fn rot(&mut self, id: HostId, rot: Rot, downtime: Duration) {
         if !self.may_rot(id) {
             return;
         }
-        self.crash(id, End::PowerCut, down);
+        self.crash(id, End::PowerCut, downtime);
         if let Some(host) = self.hosts.get_mut(&id)
             && host.drive.rot(rot)
         {
@@ -344,15 +347,15 @@ impl Host {
     }
 
     fn rot_left(&self) -> Vec<(PathBuf, Defect)> {
-        let mut left = self.damage_left();
-        left.retain(|(_, defect)| !matches!(defect, Defect::Unreadable { .. }));
-        left
+        let mut remaining = self.damage_left();
+        remaining.retain(|(_, defect)| !matches!(defect, Defect::Unreadable { .. }));
+        remaining
     }
 
     /// The damage outside the spool that a check must find.
     fn damage_left(&self) -> Vec<(PathBuf, Defect)> {
         let (disk, data) = self.drive.place();
-        let is_looked_at = |path: &Path| {
+        let is_checked = |path: &Path| {
             let name = path
                 .file_name()
                 .and_then(|name| name.to_str())
@@ -372,9 +375,9 @@ impl Host {
                 || (path.starts_with(data.join("wal")) && name.ends_with(".wal"))
                 || Name::parse(name).is_some_and(|name| disk.without_defects(|| is_unsound(name)))
         };
-        let mut left = disk.spoiled();
-        left.retain(|(path, _)| is_looked_at(path));
-        left
+        let mut remaining = disk.spoiled();
+        remaining.retain(|(path, _)| is_checked(path));
+        remaining
     }
 }
 

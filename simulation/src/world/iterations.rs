@@ -22,18 +22,18 @@ impl World {
         let (mut outputs, ending) = if host.is_spoiled {
             match damage::iterate_on_damaged_disk(host, self.now) {
                 Ok(iteration) => iteration,
-                Err(what) => return self.abort(id, &what),
+                Err(panic_text) => return self.abort(id, &panic_text),
             }
         } else {
             host.iteration(self.now)
         };
         self.check_after_iteration(id)?;
-        let Some((after, down)) = ending else {
+        let Some((output_count, downtime)) = ending else {
             return self.carry_out_all(id, outputs);
         };
-        outputs.truncate(after);
+        outputs.truncate(output_count);
         self.carry_out_all(id, outputs)?;
-        self.crash(id, End::Killed, down);
+        self.crash(id, End::Killed, downtime);
         Ok(())
     }
 
@@ -64,9 +64,9 @@ impl World {
         let Some(host) = self.hosts.get(&id) else {
             return Ok(());
         };
-        let before = self.checks.entries();
+        let entries_before = self.checks.entries();
         self.checks.after_iteration(id, host)?;
-        if before < self.checks.entries()
+        if entries_before < self.checks.entries()
             && let Some(node) = host.node()
         {
             let status_line = status_line(&node.consensus(), node.applied());
@@ -137,7 +137,7 @@ impl World {
             Output::ReadReady { ticket, index } => {
                 self.confirm(ticket);
                 let node = self.hosts.get(&id).and_then(Host::node);
-                if let (Some(node), Some((_, called))) = (node, self.reads.remove(&ticket)) {
+                if let (Some(node), Some((_, called_at))) = (node, self.reads.remove(&ticket)) {
                     let version = node.model().settings().version;
                     let applied = node.applied();
                     ensure(index <= applied, Checker::Linear, || {
@@ -146,7 +146,7 @@ impl World {
                         )
                     })?;
                     self.counters.reads += 1;
-                    self.checks.read(called, self.now, version);
+                    self.checks.read(called_at, self.now, version);
                 }
             }
             Output::ReadRefused { ticket } => drop(self.reads.remove(&ticket)),
@@ -167,23 +167,23 @@ impl World {
             self.checks
                 .check_message(from, Promise::of(raft), host.drive.held())?;
             let indexes: Vec<u64> = raft.entries.iter().map(|entry| entry.index).collect();
-            let is_run = (raft.index + 1..)
+            let is_consecutive = (raft.index + 1..)
                 .zip(&indexes)
                 .all(|(expected, index)| expected == *index);
             // New proposals have no index yet.
             let is_proposed = indexes.iter().all(|index| *index == 0);
-            ensure(is_proposed || is_run, Checker::Log, || {
+            ensure(is_proposed || is_consecutive, Checker::Log, || {
                 format!(
                     "host {from} sends the entries {indexes:?} behind {}",
                     raft.index
                 )
             })?;
         }
-        let speaks = self
+        let is_peer = self
             .hosts
             .get(&from)
             .is_some_and(|host| host.speaks_with(to));
-        let delivery = if speaks {
+        let delivery = if is_peer {
             self.network.send(self.now, from, to)
         } else {
             SendOutcome::Refused
@@ -248,9 +248,9 @@ impl World {
             return Ok(());
         };
         let process_id = host.process_id();
-        let down = host.down_after_write;
-        let doomed = host.drive.active_write_fault();
-        let released = match (host.drive.finish(), doomed) {
+        let downtime = host.down_after_write;
+        let planned_fault = host.drive.active_write_fault();
+        let released = match (host.drive.finish(), planned_fault) {
             // The product ends the process after any write error, and an interrupted write got no
             // further.
             (
@@ -271,7 +271,7 @@ impl World {
                 Some(write_fault),
             )
             | (Ok(_), Some(write_fault @ WriteFault::Cut { .. })) => {
-                self.crash(id, write_fault.end(), down);
+                self.crash(id, write_fault.end(), downtime);
                 return Ok(());
             }
             (Err(error), _) => return Err(broken(id, &error)),
@@ -287,21 +287,22 @@ impl World {
     pub(super) fn writer_idles(&mut self, id: HostId) -> Result<(), Violation> {
         match self.hosts.get_mut(&id).filter(|host| host.drive.is_idle()) {
             Some(host) => {
-                let doomed = host.drive.active_write_fault();
-                let down = host.down_after_write;
+                let planned_fault = host.drive.active_write_fault();
+                let downtime = host.down_after_write;
                 // Without a spare file, the log continues until it needs one.
-                let is_more = matches!(host.drive.prepare_spares(), Ok(SpareProgress::Working));
+                let has_more_work =
+                    matches!(host.drive.prepare_spares(), Ok(SpareProgress::Working));
                 host.spool.prepare_spare();
                 let process_id = host.process_id();
-                if is_more {
+                if has_more_work {
                     self.schedule(IDLE_STEP, Event::WriterIdles(id, process_id));
                 }
                 let Some(host) = self.hosts.get_mut(&id) else {
                     return Ok(());
                 };
-                match (host.drive.idle(), doomed) {
+                match (host.drive.idle(), planned_fault) {
                     (Err(_), Some(write_fault)) => {
-                        self.crash(id, write_fault.end(), down);
+                        self.crash(id, write_fault.end(), downtime);
                         Ok(())
                     }
                     (result, _) => result.map_err(|error| broken(id, &error)),

@@ -238,7 +238,7 @@ impl World {
     }
 
     fn can_do_without(&self, id: HostId, members: &ConfState) -> bool {
-        let is_bad = |host: &HostId| {
+        let is_unavailable = |host: &HostId| {
             let is_unsound = self
                 .hosts
                 .get(host)
@@ -250,14 +250,14 @@ impl World {
             .iter()
             .chain(&members.learners)
             .chain(std::iter::once(&id));
-        let bad: BTreeSet<HostId> = all.copied().filter(is_bad).collect();
-        let asked: BTreeSet<HostId> = members
+        let unavailable: BTreeSet<HostId> = all.copied().filter(is_unavailable).collect();
+        let possible_voters: BTreeSet<HostId> = members
             .voters
             .iter()
             .copied()
-            .chain(bad.iter().copied())
+            .chain(unavailable.iter().copied())
             .collect();
-        2 * bad.len() < asked.len()
+        2 * unavailable.len() < possible_voters.len()
     }
 
     /// The host that gets a request. Requests to join go to the leader, and the administrator
@@ -369,20 +369,20 @@ impl World {
 
     /// Updates the list of members.
     pub(super) fn note_members(&mut self) {
-        let belong: Vec<HostId> = self
+        let members: Vec<HostId> = self
             .hosts
             .keys()
             .copied()
             .filter(|host| !self.checks.is_removed(*host))
             .collect();
-        if belong != self.members {
+        if members != self.members {
             self.counters.removed += self
                 .members
                 .iter()
-                .filter(|host| !belong.contains(host))
+                .filter(|host| !members.contains(host))
                 .count() as u64;
-            self.workload.turn_to(&belong);
-            self.members = belong;
+            self.workload.turn_to(&members);
+            self.members = members;
         }
     }
 
@@ -392,19 +392,19 @@ impl World {
         if *voters == self.administrator.voters {
             return Ok(());
         }
-        let before = std::mem::replace(&mut self.administrator.voters, voters.clone());
-        if before.is_empty() {
+        let former_voters = std::mem::replace(&mut self.administrator.voters, voters.clone());
+        if former_voters.is_empty() {
             return Ok(());
         }
         let new = self
             .administrator
             .voters
             .iter()
-            .filter(|voter| !before.contains(voter));
+            .filter(|voter| !former_voters.contains(voter));
         for (id, host) in new.filter_map(|id| Some((id, self.hosts.get(id)?))) {
-            let has_some =
+            let has_entries =
                 host.health == Health::Lost || host.drive.held().last.index > LogIndex::new(0);
-            ensure(has_some, Checker::Members, || {
+            ensure(has_entries, Checker::Members, || {
                 format!("host {id} has a vote without entries of the log")
             })?;
         }

@@ -106,8 +106,8 @@ pub fn run_with(options: &Options, echo: Option<Echo>) -> Result<Report, Box<Fai
             counters,
         });
     }
-    let (more, trace) = run_one(options, Load::Servers, trace)?;
-    counters.add(&more);
+    let (server_counters, trace) = run_one(options, Load::Servers, trace)?;
+    counters.add(&server_counters);
     Ok(Report {
         seed,
         trace_hash: trace.hash(),
@@ -117,14 +117,14 @@ pub fn run_with(options: &Options, echo: Option<Echo>) -> Result<Report, Box<Fai
 
 fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Trace), Box<Failure>> {
     let mut world = World::new(options, load, trace);
-    let lived = catch_unwind(AssertUnwindSafe(|| world.live()));
+    let result = catch_unwind(AssertUnwindSafe(|| world.live()));
     let panicked = |panic: Box<dyn Any + Send>| {
         Violation::new(
             Checker::Running,
             format!("panic: {}", panic_message(&*panic)),
         )
     };
-    match lived.unwrap_or_else(|panic| Err(panicked(panic))) {
+    match result.unwrap_or_else(|panic| Err(panicked(panic))) {
         Ok(()) => {
             let mut counters = world.counters;
             counters.time = world.now;
@@ -160,8 +160,8 @@ type Level = fn(&World) -> bool;
 impl World {
     fn live(&mut self) -> Result<(), Violation> {
         self.begin();
-        let (least, most) = SAFETY;
-        let safety = self.prng.between(least, most);
+        let (min, max) = SAFETY;
+        let safety = self.prng.between(min, max);
         self.run_until(
             safety
                 + self
@@ -230,19 +230,19 @@ impl World {
                 return false;
             };
             let chapters = node.model().chapters();
-            let old = host.now(self.now).wall.before(OLD);
+            let erase_before = host.now(self.now).wall.before(OLD);
             let erased = chapters.erased_upto();
-            let is_due = chapters.iter().any(|(chapter, held)| {
-                held.cut_at < old && erased.is_none_or(|(upto, _)| upto < chapter)
+            let is_due = chapters.iter().any(|(chapter, record)| {
+                record.cut_at < erase_before && erased.is_none_or(|(upto, _)| upto < chapter)
             });
             let since = self
                 .checks
                 .erased_at()
                 .max(host.erases_since.unwrap_or_default());
-            let may_go = since..host.drive.may_go_below();
-            let behind = chapters
+            let removable_indexes = since..host.drive.may_go_below();
+            let removable_chapters = chapters
                 .iter()
-                .filter(|(_, held)| may_go.contains(&held.last))
+                .filter(|(_, record)| removable_indexes.contains(&record.last))
                 .count();
             // The two newest saved states are never rewritten.
             let saved = || node::state::headers(host.drive.place());
@@ -253,7 +253,7 @@ impl World {
                     .count()
                     >= 2
             };
-            !is_due && (erased.is_none() || (behind >= 2 && is_saved()))
+            !is_due && (erased.is_none() || (removable_chapters >= 2 && is_saved()))
         })
     }
 
@@ -291,14 +291,14 @@ impl World {
     fn await_level(
         &mut self,
         within: Duration,
-        otherwise: &str,
-        level: Level,
+        failure_text: &str,
+        condition: Level,
     ) -> Result<(), Violation> {
         let end = self.now + within;
-        while !level(self) {
+        while !condition(self) {
             ensure(self.now < end, Checker::Liveness, || {
                 format!(
-                    "{otherwise} after {} s; {}",
+                    "{failure_text} after {} s; {}",
                     within.as_secs(),
                     self.describe()
                 )
@@ -321,7 +321,7 @@ impl World {
     /// recorded, every provisional block decided, every end of a block recorded, and every host
     /// active and up to date, except for lost ones.
     fn pending_work(&self) -> impl Iterator<Item = &'static str> {
-        let all: [(&str, Level); 6] = [
+        let conditions: [(&str, Level); 6] = [
             ("wishes are open", |world| {
                 world.workload.open_submissions() == 0
             }),
@@ -337,7 +337,8 @@ impl World {
                 world.living().all(is_settled)
             }),
         ];
-        all.into_iter()
+        conditions
+            .into_iter()
             .filter(|(_, holds)| !holds(self))
             .map(|(what, _)| what)
     }
@@ -373,7 +374,7 @@ impl World {
             .next_expiry()
             .is_some_and(|expiry| expiry.after(EXPIRED_WITHIN) <= wall);
         let leads = node.consensus().role == Role::Leader;
-        let all = [
+        let conditions = [
             ("lags", node.applied().get() == self.checks.entries()),
             (
                 "takes a host for inactive",
@@ -386,7 +387,8 @@ impl World {
                 host.stray().is_none(),
             ),
         ];
-        all.into_iter()
+        conditions
+            .into_iter()
             .filter(|(_, holds)| !holds)
             .map(|(what, _)| what)
     }

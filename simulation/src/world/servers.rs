@@ -93,7 +93,7 @@ impl World {
                 self.submit(host, id, CommandBody::Compute(command));
             }
             Request::End(absence) => {
-                let down = self
+                let downtime = self
                     .prng
                     .up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
                 if absence == LeaseAbsence::ShutDown
@@ -101,7 +101,7 @@ impl World {
                 {
                     site.cut_power(host);
                 }
-                self.crash(host, End::Killed, down);
+                self.crash(host, End::Killed, downtime);
             }
             Request::Confirm(asked_at) => {
                 let ticket = self.workload.fresh_ticket();

@@ -49,8 +49,8 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id) else {
             return Ok(());
         };
-        let down = host.down_after_write;
-        let doomed = host.drive.active_write_fault();
+        let downtime = host.down_after_write;
+        let planned_fault = host.drive.active_write_fault();
         let finished = host.spool.finish();
         for record in &finished.durable {
             self.checks.spooled(id, record, Room::There)?;
@@ -58,11 +58,11 @@ impl World {
         for record in &finished.refused {
             self.checks.spooled(id, record, Room::None)?;
         }
-        match (finished.result, doomed) {
+        match (finished.result, planned_fault) {
             (Ok(()), _) => {}
             // The product ends the process after any disk error.
             (Err(_), Some(write_fault)) => {
-                self.crash(id, write_fault.end(), down);
+                self.crash(id, write_fault.end(), downtime);
                 return Ok(());
             }
             (Err(error), None) => {
@@ -70,21 +70,21 @@ impl World {
                 return Err(Violation::new(Checker::Running, detail));
             }
         }
-        let mut loses = !finished.refused.is_empty();
-        for told in finished.told {
-            if let Spooled::Read { items, .. } = &told {
+        let mut has_lost_records = !finished.refused.is_empty();
+        for notice in finished.told {
+            if let Spooled::Read { items, .. } = &notice {
                 for gap in items
                     .iter()
                     .filter(|item| matches!(item, SpoolItem::Dropped(_)))
                 {
                     self.trace
                         .line(self.now, format_args!("host {id}: its spool lost {gap:?}"));
-                    loses = true;
+                    has_lost_records = true;
                 }
             }
-            self.offer(id, Input::Spooled(told));
+            self.offer(id, Input::Spooled(notice));
         }
-        if loses && let Some(host) = self.hosts.get_mut(&id) {
+        if has_lost_records && let Some(host) = self.hosts.get_mut(&id) {
             host.note_loss();
         }
         self.wake_spool(id);

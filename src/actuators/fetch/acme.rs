@@ -124,17 +124,17 @@ impl AcmeClient {
                 Err(error) => return Err(explain(error)),
             }
         }
-        let new = NewAccount {
+        let new_account = NewAccount {
             contact,
             terms_of_service_agreed: true,
             only_return_existing: false,
         };
-        let (_, made) = self
+        let (_, credentials) = self
             .builder()
-            .create(&new, self.directory.clone(), binding.as_ref())
+            .create(&new_account, self.directory.clone(), binding.as_ref())
             .await
             .map_err(explain)?;
-        Ok(made.private_key().secret_pkcs8_der().to_vec())
+        Ok(credentials.private_key().secret_pkcs8_der().to_vec())
     }
 
     fn builder(&self) -> AccountBuilder {
@@ -231,9 +231,9 @@ impl AcmeClient {
             order.state().authorizations.len() <= names.len(),
             "the authority wants more proofs than names"
         );
-        let mut all = order.authorizations();
+        let mut authorizations = order.authorizations();
         let mut challenges = Vec::new();
-        while let Some(handle) = all.next().await.transpose().map_err(explain)? {
+        while let Some(handle) = authorizations.next().await.transpose().map_err(explain)? {
             let name = handle.identifier().to_string();
             ensure!(
                 names.contains(&name),
@@ -267,10 +267,10 @@ impl AcmeClient {
 
 impl Order {
     /// Has the CA validate the challenges: DNS-01 for these names, and HTTP-01 for the others.
-    pub async fn validate(&mut self, in_dns: &[String]) -> anyhow::Result<()> {
-        let mut all = self.order.authorizations();
-        while let Some(mut handle) = all.next().await.transpose().map_err(explain)? {
-            let kind = if in_dns.contains(&handle.identifier().to_string()) {
+    pub async fn validate(&mut self, dns_names: &[String]) -> anyhow::Result<()> {
+        let mut authorizations = self.order.authorizations();
+        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain)? {
+            let kind = if dns_names.contains(&handle.identifier().to_string()) {
                 ChallengeType::Dns01
             } else {
                 ChallengeType::Http01
@@ -285,8 +285,8 @@ impl Order {
         if self.order.poll_ready(&POLLING).await.map_err(explain)? == OrderStatus::Ready {
             return Ok(());
         }
-        let mut all = self.order.authorizations();
-        while let Some(mut handle) = all.next().await.transpose().map_err(explain)? {
+        let mut authorizations = self.order.authorizations();
+        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain)? {
             let state = handle.refresh().await.map_err(explain)?;
             if let Some(problem) = state
                 .challenges
@@ -369,7 +369,7 @@ fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<
         parsed.public_key().raw == key.subject_public_key_info(),
         "it is for another key"
     );
-    let [from, expires_at] = [parsed.validity.not_before, parsed.validity.not_after]
+    let [valid_from, expires_at] = [parsed.validity.not_before, parsed.validity.not_after]
         .map(|time| Timestamp::from_seconds(time.timestamp().try_into().unwrap_or_default()));
     let mut pem = key.serialize_pem();
     for der in &chain {
@@ -380,7 +380,7 @@ fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<
     Ok(Issued {
         pem,
         serial: format!("{:x}", parsed.serial),
-        renew_at: expires_at.before(expires_at.since(from) / 3),
+        renew_at: expires_at.before(expires_at.since(valid_from) / 3),
         expires_at,
     })
 }
@@ -405,7 +405,7 @@ fn explain(error: Error) -> anyhow::Error {
     };
     let kind = r#type
         .as_deref()
-        .and_then(|other_type| other_type.rsplit(':').next())
+        .and_then(|problem_type| problem_type.rsplit(':').next())
         .unwrap_or("no");
     let details = detail.into_iter().chain(
         subproblems

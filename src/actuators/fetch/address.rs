@@ -45,15 +45,15 @@ pub(super) fn special(address: IpAddr) -> Option<&'static str> {
 /// Whether an address is this machine's. No packet is sent: for a local destination, the kernel
 /// chooses that same address as the source.
 pub fn is_own(address: IpAddr) -> bool {
-    let any = match address {
+    let unspecified = match address {
         IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
     };
-    let from = UdpSocket::bind((any, 0)).and_then(|socket| {
+    let source = UdpSocket::bind((unspecified, 0)).and_then(|socket| {
         socket.connect((address, 9))?;
         socket.local_addr()
     });
-    from.is_ok_and(|from| from.ip() == address)
+    source.is_ok_and(|source| source.ip() == address)
 }
 
 const fn v4([a, b, c, d]: [u8; 4], length: u8) -> IpNet {

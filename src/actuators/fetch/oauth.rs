@@ -66,13 +66,13 @@ impl Fetcher {
         now: Timestamp,
     ) -> Result<AccessToken, String> {
         let form = form(oauth, &server.user, secret, now)?;
-        let asked = timeout(
+        let response = timeout(
             TOKEN_TIME,
             self.guard_for(server.may_be_inside)
                 .post_form(&oauth.token_url, &form),
         )
         .await;
-        let (status, body) = asked
+        let (status, body) = response
             .unwrap_or(Err(Reason::Late(TOKEN_TIME)))
             .map_err(|reason| format!("get an access token from {}: {reason}", oauth.token_url))?;
         let answer: Answer = serde_json::from_slice(&body).unwrap_or_default();
@@ -92,13 +92,13 @@ impl Fetcher {
                 life,
             });
         }
-        let said = match answer.error_description.lines().next() {
+        let message = match answer.error_description.lines().next() {
             Some(description) => format!("{}: {description}", answer.error),
             None if answer.error.is_empty() => format!("{status}, without a token"),
             None => answer.error,
         };
-        let said = Text::new(said.replace(secret, "(hidden)").as_bytes()).visible();
-        Err(format!("the token endpoint says {said}"))
+        let message = Text::new(message.replace(secret, "(hidden)").as_bytes()).visible();
+        Err(format!("the token endpoint says {message}"))
     }
 
     async fn post_form(

@@ -93,13 +93,12 @@ impl Fetcher {
     /// Sends a mail. `dialogue` gets the lines of both sides, without the password and the body.
     pub async fn send_mail(
         &self,
-        parcel: OutgoingMail<'_>,
+        mail: OutgoingMail<'_>,
         within: Duration,
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         // A server may greet after minutes (RFC 5321, 4.5.3.2.1); one that expects TLS never does.
-        let Ok(sent) = timeout(within, self.converse(&parcel, within * 2 / 3, dialogue)).await
-        else {
+        let Ok(sent) = timeout(within, self.converse(&mail, within * 2 / 3, dialogue)).await else {
             return Err(Undelivered::by_server(format!(
                 "the server did not finish within {} s",
                 within.as_secs()
@@ -112,23 +111,23 @@ impl Fetcher {
 
     async fn converse<'a>(
         &self,
-        parcel: &OutgoingMail<'_>,
+        mail: &OutgoingMail<'_>,
         greeting_time: Duration,
         dialogue: &'a mut Vec<String>,
     ) -> Result<Session<'a>, Undelivered> {
-        let server = parcel.server;
+        let server = mail.server;
         let from: Address = server
             .from
             .parse()
             .map_err(|_| Undelivered::by_server("the sender is not an address"))?;
-        let to: Address = parcel
+        let to: Address = mail
             .to
             .parse()
             .map_err(|_| Undelivered::permanent("the recipient is not an address"))?;
-        let body = format_mail(parcel, &from, &to)?;
+        let body = format_mail(mail, &from, &to)?;
         let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
-        let hello = Ehlo::new(own_name(parcel, tcp.local_addr().map_err(broke_off)?.ip()));
+        let hello = Ehlo::new(own_name(mail, tcp.local_addr().map_err(broke_off)?.ip()));
         let mut session = Session {
             stream: BufReader::new(Box::new(tcp)),
             dialogue,
@@ -163,9 +162,10 @@ impl Fetcher {
             session = self.secure(session, server).await?;
             offers = session.greet(&hello).await?;
         }
-        if let Some(password) = parcel.password.clone() {
-            let is_near = self.is_allowed(peer.ip()) || address::special(peer.ip()).is_some();
-            if server.encryption == Encryption::None && !is_near {
+        if let Some(password) = mail.password.clone() {
+            let is_private_peer =
+                self.is_allowed(peer.ip()) || address::special(peer.ip()).is_some();
+            if server.encryption == Encryption::None && !is_private_peer {
                 return Err(Undelivered::by_server(
                     "the password would cross the internet unencrypted; use tls or starttls",
                 ));
@@ -176,7 +176,7 @@ impl Fetcher {
                 None => session.sign_in(&offers, credentials).await?,
             }
         }
-        let needs_utf8 = !server.from.is_ascii() || !parcel.to.is_ascii();
+        let needs_utf8 = !server.from.is_ascii() || !mail.to.is_ascii();
         if needs_utf8 && !offers.supports_feature(Extension::SmtpUtfEight) {
             return Err(Undelivered::permanent(
                 "the server takes only addresses of ASCII letters",
@@ -202,7 +202,7 @@ impl Fetcher {
             uri: hyper::Uri::default(),
             host: server.host.clone(),
         };
-        let mut failed = Reason::NoUrl;
+        let mut last_error = Reason::NoUrl;
         for address in self
             .guard_for(server.may_be_inside)
             .resolve(&target)
@@ -211,13 +211,13 @@ impl Fetcher {
             let address = SocketAddr::new(address, server.port);
             match timeout(CONNECT_TIME, TcpStream::connect(address))
                 .await
-                .unwrap_or_else(|late| Err(late.into()))
+                .unwrap_or_else(|elapsed| Err(elapsed.into()))
             {
                 Ok(tcp) => return Ok((tcp, address)),
-                Err(source) => failed = Reason::Connect { address, source },
+                Err(source) => last_error = Reason::Connect { address, source },
             }
         }
-        Err(failed)
+        Err(last_error)
     }
 
     /// Starts TLS. Unread bytes from before it are dropped, since an attacker may have injected
@@ -364,8 +364,8 @@ impl Session<'_> {
         self.send(line.as_bytes(), line.trim_end().to_owned()).await
     }
 
-    async fn send(&mut self, bytes: &[u8], shown: String) -> Result<Response, Undelivered> {
-        self.dialogue.push(format!("> {shown}"));
+    async fn send(&mut self, bytes: &[u8], logged_line: String) -> Result<Response, Undelivered> {
+        self.dialogue.push(format!("> {logged_line}"));
         self.stream.write_all(bytes).await.map_err(broke_off)?;
         self.stream.flush().await.map_err(broke_off)?;
         self.read_reply().await
@@ -383,10 +383,10 @@ impl Session<'_> {
             if !line.ends_with(b"\n") {
                 return Err(broke_off(io::ErrorKind::UnexpectedEof.into()));
             }
-            let shown = Text::new(line.trim_ascii_end()).visible();
-            self.dialogue.push(format!("< {shown}"));
+            let printable = Text::new(line.trim_ascii_end()).visible();
+            self.dialogue.push(format!("< {printable}"));
             // lettre requires a space after the code even if no text follows.
-            answer.push_str(&format!("{shown:4}\r\n"));
+            answer.push_str(&format!("{printable:4}\r\n"));
             if line.get(3) != Some(&b'-') {
                 return answer.parse().map_err(|_| {
                     Undelivered::by_server("the server does not speak SMTP; check the port")
@@ -400,12 +400,12 @@ fn accepted(answer: Response) -> Result<Response, Undelivered> {
     if answer.is_positive() {
         return Ok(answer);
     }
-    let words = reply_text(&answer);
-    let advice = refusal::advice(&words)
+    let text = reply_text(&answer);
+    let advice = refusal::advice(&text)
         .map(|advice| format!("{advice}; "))
         .unwrap_or_default();
     Err(Undelivered::by_server(format!(
-        "{advice}the server says {} {words}",
+        "{advice}the server says {} {text}",
         answer.code()
     )))
 }
@@ -416,15 +416,15 @@ fn reply_text(answer: &Response) -> String {
 
 /// The name in EHLO: that of the settings, a full hostname, or the address (RFC 5321, 4.1.4).
 fn own_name(mail: &OutgoingMail<'_>, address: IpAddr) -> ClientId {
-    let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+    let is_hostname_byte = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
     let is_public = |(_, last): (&str, &str)| !["", "local", "localdomain"].contains(&last);
-    let is_full = mail.hostname.bytes().all(is_letter)
+    let is_fully_qualified = mail.hostname.bytes().all(is_hostname_byte)
         && mail.hostname.rsplit_once('.').is_some_and(is_public);
     match address {
         _ if !mail.server.ehlo_name.is_empty() => ClientId::Domain(mail.server.ehlo_name.clone()),
-        _ if is_full => ClientId::Domain(mail.hostname.to_owned()),
-        IpAddr::V4(other_address) => ClientId::Ipv4(other_address),
-        IpAddr::V6(other_address) => ClientId::Ipv6(other_address),
+        _ if is_fully_qualified => ClientId::Domain(mail.hostname.to_owned()),
+        IpAddr::V4(address) => ClientId::Ipv4(address),
+        IpAddr::V6(address) => ClientId::Ipv6(address),
     }
 }
 
@@ -434,11 +434,11 @@ fn broke_off(error: io::Error) -> Undelivered {
 
 /// The mail with its headers, as text and as HTML.
 fn format_mail(
-    parcel: &OutgoingMail<'_>,
+    mail: &OutgoingMail<'_>,
     from: &Address,
     to: &Address,
 ) -> Result<Vec<u8>, Undelivered> {
-    let OutgoingMail { letter, id, at, .. } = parcel;
+    let OutgoingMail { letter, id, at, .. } = mail;
     // This header suppresses out-of-office replies (RFC 3834).
     let automatic = HeaderValue::new(
         HeaderName::new_from_ascii_str("Auto-Submitted"),

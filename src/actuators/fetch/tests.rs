@@ -55,11 +55,11 @@ impl MockHttpServer {
         let port = listener.local_addr().unwrap().port();
         let asked = Arc::new(Mutex::new(Vec::new()));
         let acceptor = TlsAcceptor::from(Arc::new(tls));
-        let heard = Arc::clone(&asked);
+        let request_log = Arc::clone(&asked);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let Ok(mut stream) = acceptor.accept(stream).await else {
-                    heard.lock().unwrap().push("no TLS".to_owned());
+                    request_log.lock().unwrap().push("no TLS".to_owned());
                     continue;
                 };
                 let mut request = Vec::new();
@@ -69,7 +69,7 @@ impl MockHttpServer {
                 let request = String::from_utf8(request).unwrap().to_lowercase();
                 let _ = stream.write_all(&answer(&request, port)).await; // The fetcher may have enough.
                 let _ = stream.shutdown().await;
-                heard.lock().unwrap().push(request);
+                request_log.lock().unwrap().push(request);
             }
         });
         Self {
@@ -128,7 +128,7 @@ impl MockHttpServer {
 }
 
 fn answer(request: &str, port: u16) -> Vec<u8> {
-    let whole = |head: &str, body: &[u8]| {
+    let response = |head: &str, body: &[u8]| {
         let length = body.len();
         [
             format!("HTTP/1.1 {head}\r\ncontent-length: {length}\r\n\r\n").as_bytes(),
@@ -136,24 +136,24 @@ fn answer(request: &str, port: u16) -> Vec<u8> {
         ]
         .concat()
     };
-    let led = |location: &str| whole(&format!("302 Found\r\nlocation: {location}"), b"");
+    let redirect = |location: &str| response(&format!("302 Found\r\nlocation: {location}"), b"");
     match request.split(' ').nth(1).unwrap() {
-        "/list" if request.contains("if-none-match: \"one\"") => whole("304 Not Modified", b""),
-        "/list" => whole("200 OK\r\netag: \"one\"", LIST.as_bytes()),
-        "/packed" => whole(
+        "/list" if request.contains("if-none-match: \"one\"") => response("304 Not Modified", b""),
+        "/list" => response("200 OK\r\netag: \"one\"", LIST.as_bytes()),
+        "/packed" => response(
             "200 OK\r\ncontent-encoding: gzip",
             &gzip(&gzip(LIST.as_bytes())),
         ),
-        "/damaged" => whole("200 OK", &gzip(LIST.as_bytes())[..20]),
-        "/bomb" => whole("200 OK", &gzip(&vec![0; 32 * MOST])),
-        "/large" => whole("200 OK", &vec![b'1'; MOST + 1]),
+        "/damaged" => response("200 OK", &gzip(LIST.as_bytes())[..20]),
+        "/bomb" => response("200 OK", &gzip(&vec![0; 32 * MOST])),
+        "/large" => response("200 OK", &vec![b'1'; MOST + 1]),
         "/cut-off" => b"HTTP/1.1 200 OK\r\ncontent-length: 900\r\n\r\n1".to_vec(),
-        "/old/place" => led("there?key=1"),
-        "/old/there?key=1" => led("/list"),
-        "/elsewhere" => led(&format!("https://127.0.0.1:{port}/list")),
-        "/in-clear" => led(&format!("http://localhost:{port}/list")),
-        "/round" => led("/round"),
-        _ => whole("404 Not Found", b"nothing"),
+        "/old/place" => redirect("there?key=1"),
+        "/old/there?key=1" => redirect("/list"),
+        "/elsewhere" => redirect(&format!("https://127.0.0.1:{port}/list")),
+        "/in-clear" => redirect(&format!("http://localhost:{port}/list")),
+        "/round" => redirect("/round"),
+        _ => response("404 Not Found", b"nothing"),
     }
 }
 
@@ -189,7 +189,7 @@ async fn a_file_comes_once_and_its_tag_saves_the_next_time() {
 async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
     let server = MockHttpServer::start("led").await;
     assert_eq!(server.get("/old/place").await, file(Some("\"one\"")));
-    for (path, asked) in [("/elsewhere", 1), ("/in-clear", 1), ("/round", 4)] {
+    for (path, expected_requests) in [("/elsewhere", 1), ("/in-clear", 1), ("/round", 4)] {
         let before = server.asked();
         let url = format!("https://localhost:{}{path}", server.port);
         let wanted = Wanted {
@@ -200,7 +200,7 @@ async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
         };
         let refused = server.fetcher().fetch(wanted).await.unwrap_err();
         assert!(matches!(refused.reason, Reason::Redirect(_)), "{refused}");
-        assert_eq!(server.asked() - before, asked, "{path}");
+        assert_eq!(server.asked() - before, expected_requests, "{path}");
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) struct NamedOrSigned {
 impl ServerCertVerifier for NamedOrSigned {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
@@ -29,32 +29,32 @@ impl ServerCertVerifier for NamedOrSigned {
         if self
             .named
             .iter()
-            .any(|named| named.as_ref() == shown.as_ref())
+            .any(|named| named.as_ref() == certificate.as_ref())
         {
             return Ok(ServerCertVerified::assertion());
         }
         self.authorities
-            .verify_server_cert(shown, intermediates, name, ocsp, now)
+            .verify_server_cert(certificate, intermediates, name, ocsp, now)
     }
 
     fn verify_tls12_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         self.authorities
-            .verify_tls12_signature(message, shown, signature)
+            .verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         self.authorities
-            .verify_tls13_signature(message, shown, signature)
+            .verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -172,13 +172,13 @@ pub(super) struct Lists {
 impl Lists {
     /// The lists of a desired state.
     pub(super) fn of(desired: &Desired) -> Self {
-        let spelled = |nets: &BTreeSet<IpNet>| nets.iter().copied().map(canonical).collect();
+        let canonical_nets = |nets: &BTreeSet<IpNet>| nets.iter().copied().map(canonical).collect();
         Self {
-            blocked: spelled(&desired.blocked_nets),
-            denied: spelled(&desired.denied),
+            blocked: canonical_nets(&desired.blocked_nets),
+            denied: canonical_nets(&desired.denied),
             spared: desired.spared.iter().map(IpAddr::to_canonical).collect(),
-            allowed: spelled(&desired.allowed),
-            never_block: spelled(&desired.never_block),
+            allowed: canonical_nets(&desired.allowed),
+            never_block: canonical_nets(&desired.never_block),
         }
     }
 
@@ -224,31 +224,34 @@ impl Lists {
     }
 
     /// The single addresses to drop.
-    pub(super) fn denied_addresses(&self, of: Family) -> impl Iterator<Item = IpAddr> {
+    pub(super) fn denied_addresses(&self, address_family: Family) -> impl Iterator<Item = IpAddr> {
         self.denied
             .iter()
             .filter_map(single)
-            .filter(move |address| Family::of(*address) == of)
+            .filter(move |address| Family::of(*address) == address_family)
     }
 
     /// The networks to drop, without the spared addresses.
-    pub(super) fn denied_nets(&self, of: Family) -> Ranges {
-        let mut denied = ranges(self.denied.iter().filter(|net| single(net).is_none()), of);
-        for address in self.spared_addresses(of) {
+    pub(super) fn denied_nets(&self, address_family: Family) -> Ranges {
+        let mut denied = ranges(
+            self.denied.iter().filter(|net| single(net).is_none()),
+            address_family,
+        );
+        for address in self.spared_addresses(address_family) {
             denied.remove(&address);
         }
         denied
     }
 
     /// The spared addresses that no entry of their own denies.
-    fn spared_addresses(&self, of: Family) -> impl Iterator<Item = IpNet> {
+    fn spared_addresses(&self, address_family: Family) -> impl Iterator<Item = IpNet> {
         let spared = self.spared.iter().map(|address| IpNet::from(*address));
-        spared.filter(move |net| family(net) == of && !self.denied.contains(net))
+        spared.filter(move |net| family(net) == address_family && !self.denied.contains(net))
     }
 
     /// The networks to drop for a time.
-    pub(super) fn blocked_nets(&self, of: Family) -> Ranges {
-        ranges(self.blocked.iter(), of)
+    pub(super) fn blocked_nets(&self, address_family: Family) -> Ranges {
+        ranges(self.blocked.iter(), address_family)
     }
 
     /// Whether a change of the denylist at this network affects the interval sets. A single address
@@ -260,13 +263,13 @@ impl Lists {
     /// Networks that pass before any drop. Of two networks that contain an address the more
     /// specific one decides, of two equal ones the allowlist; addresses that are never blocked pass
     /// in any case.
-    pub(super) fn passing(&self, of: Family) -> Ranges {
+    pub(super) fn passing(&self, address_family: Family) -> Ranges {
         let mut steps: Vec<(u8, Verdict, &IpNet)> = Vec::new();
         for (nets, verdict) in [
             (&self.denied, Verdict::Drop),
             (&self.allowed, Verdict::Pass),
         ] {
-            let of_family = nets.iter().filter(|net| family(net) == of);
+            let of_family = nets.iter().filter(|net| family(net) == address_family);
             steps.extend(of_family.map(|net| (net.prefix_len(), verdict, net)));
         }
         steps.sort();
@@ -277,13 +280,13 @@ impl Lists {
                 Verdict::Pass => ranges.insert(net),
             }
         }
-        for address in self.spared_addresses(of) {
+        for address in self.spared_addresses(address_family) {
             if self.allowed.iter().any(|net| net.contains(&address)) {
                 ranges.insert(&address);
             }
         }
         for net in built_in_never_block().iter().chain(&self.never_block) {
-            if family(net) == of {
+            if family(net) == address_family {
                 ranges.insert(net);
             }
         }
@@ -291,9 +294,9 @@ impl Lists {
     }
 }
 
-fn ranges<'a>(nets: impl Iterator<Item = &'a IpNet>, of: Family) -> Ranges {
+fn ranges<'a>(nets: impl Iterator<Item = &'a IpNet>, address_family: Family) -> Ranges {
     let mut ranges = Ranges::default();
-    for net in nets.filter(|net| family(net) == of) {
+    for net in nets.filter(|net| family(net) == address_family) {
         ranges.insert(net);
     }
     ranges

@@ -137,7 +137,7 @@ impl Coverage {
                 Ok(_) | Err(_) => left_out.push(name.to_owned()),
             }
         }
-        let of = |link: &Link| hooked.get(&link.number).cloned();
+        let hooked_name = |link: &Link| hooked.get(&link.number).cloned();
         let is_repeat = |link: &&Link| match link.kind {
             Kind::Bridge => ports(link).any(|port| hooked.contains_key(&port.number)),
             Kind::Vlan => link.lower.is_some_and(|lower| hooked.contains_key(&lower)),
@@ -156,23 +156,23 @@ impl Coverage {
             });
         let covered = chosen.iter().filter_map(|link| {
             Some(Covered {
-                device: of(link)?,
-                ports: sorted(ports(link).filter_map(of)),
+                device: hooked_name(link)?,
+                ports: sorted(ports(link).filter_map(hooked_name)),
             })
         });
         let routing = routing.iter().filter_map(|link| {
             Some(Covered {
-                device: of(link)?,
+                device: hooked_name(link)?,
                 ports: Vec::new(),
             })
         });
         let inner = links
             .iter()
             .filter(|link| layout.is_on_devices() && is_behind_routes(link, links));
-        let is_there = |name: &DeviceName| links.iter().any(|link| link.name == name.get());
+        let exists = |name: &DeviceName| links.iter().any(|link| link.name == name.get());
         Self {
-            repeats: sorted(links.iter().filter(is_repeat).filter_map(of)),
-            fast: sorted(fast.filter_map(of)),
+            repeats: sorted(links.iter().filter(is_repeat).filter_map(hooked_name)),
+            fast: sorted(fast.filter_map(hooked_name)),
             inner: sorted(
                 inner
                     .filter_map(|link| DeviceName::try_new(&link.name).ok())
@@ -182,7 +182,7 @@ impl Coverage {
             missing: layout
                 .devices()
                 .iter()
-                .filter(|name| !is_there(name))
+                .filter(|name| !exists(name))
                 .cloned()
                 .collect(),
             left_out,
@@ -218,8 +218,8 @@ pub(super) struct Names<'a, T>(pub(super) &'a [T]);
 
 impl<T: fmt::Display> fmt::Display for Names<'_, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, name) in self.0.iter().take(NAMED).enumerate() {
-            write!(f, "{}{name}", if at == 0 { "" } else { ", " })?;
+        for (index, name) in self.0.iter().take(NAMED).enumerate() {
+            write!(f, "{}{name}", if index == 0 { "" } else { ", " })?;
         }
         match self.0.len().saturating_sub(NAMED) {
             0 => Ok(()),
@@ -233,19 +233,19 @@ pub(super) struct DevicePorts<'a>(pub(super) &'a [Covered]);
 
 impl fmt::Display for DevicePorts<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut between = "";
+        let mut separator = "";
         for Covered { device, ports } in self.0.iter().take(NAMED) {
-            write!(f, "{between}{device}")?;
-            between = ", ";
+            write!(f, "{separator}{device}")?;
+            separator = ", ";
             if !ports.is_empty() {
                 let noun = if ports.len() == 1 { "port" } else { "ports" };
                 write!(f, " and its {noun} {}", Names(ports))?;
-                between = "; ";
+                separator = "; ";
             }
         }
         match self.0.len().saturating_sub(NAMED) {
             0 => Ok(()),
-            more => write!(f, "{between}{more} more devices"),
+            more => write!(f, "{separator}{more} more devices"),
         }
     }
 }

@@ -63,15 +63,15 @@ pub(super) fn chains(
     for customer in customers {
         let mut rules = list_rules(customer);
         if customer.geo.is_on && sets_of(&customer.geo).all(&is_loaded) {
-            let of_countries = country_rules(&customer.geo, block_ports);
-            let name = format!("partitions_countries_{}", hash(&of_countries));
+            let geo_rules = country_rules(&customer.geo, block_ports);
+            let name = format!("partitions_countries_{}", hash(&geo_rules));
             rules.push(format!("jump {name}"));
-            chains.insert(name, of_countries);
+            chains.insert(name, geo_rules);
         }
-        let safe = customer
+        let safe_name = customer
             .customer
             .replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
-        let name = format!("partition_{safe}");
+        let name = format!("partition_{safe_name}");
         jumps.extend(
             customer
                 .systems
@@ -127,19 +127,21 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
     }
     let [.., countries4, countries6] = COUNTERS;
     for (family, counter) in [(Family::V4, countries4), (Family::V6, countries6)] {
-        let is_in = |list| {
+        let source_in = |list| {
             format!(
                 "{} saddr @{}",
                 protocol(family),
                 SetId::new(list, family).name()
             )
         };
-        rules.push(format!("{} return", is_in(List::Home)));
+        rules.push(format!("{} return", source_in(List::Home)));
         rules.extend(sets_of(geo).map(|country| match (geo.policy, country) {
-            (GeoPolicy::Allow, Some(_)) => format!("{} return", is_in(List::OfCountry(country))),
+            (GeoPolicy::Allow, Some(_)) => {
+                format!("{} return", source_in(List::OfCountry(country)))
+            }
             _ => format!(
                 "{} counter name \"{counter}\" drop",
-                is_in(List::OfCountry(country))
+                source_in(List::OfCountry(country))
             ),
         }));
     }
@@ -153,10 +155,10 @@ fn elements<'a>(
     family: Family,
 ) -> Option<String> {
     let of_family = ranges.filter(|(range, _)| Family::of(range.first) == family);
-    let texts = Vec::from_iter(of_family.map(|(AddressRange { first, last }, behind)| {
+    let texts = Vec::from_iter(of_family.map(|(AddressRange { first, last }, suffix)| {
         match first == last {
-            true => format!("{first}{behind}"),
-            false => format!("{first}-{last}{behind}"),
+            true => format!("{first}{suffix}"),
+            false => format!("{first}-{last}{suffix}"),
         }
     }));
     (!texts.is_empty()).then(|| format!("{{ {} }}", texts.join(", ")))

@@ -78,14 +78,14 @@ impl Flows {
             };
             ports.is_empty() || port.is_some_and(within)
         };
-        let mut open = self.netlink.flows(|attributes| {
+        let mut flows = self.netlink.flows(|attributes| {
             parse::tracked(attributes)
                 .filter(|flow| sources.contains(&flow.source) && is_closed(flow.port))
         })?;
-        open.retain(
+        flows.retain(
             |flow| !matches!(self.netlink.delete_flow(flow), Err(error) if error.is_not_found()),
         );
-        Ok(open.len())
+        Ok(flows.len())
     }
 }
 
@@ -114,8 +114,8 @@ fn reset(sources: &BTreeSet<IpAddr>, ports: &[PortRange]) {
             IpAddr::V6(v6) => format!("dst [{v6}]"),
         })
         .collect();
-    for some in sources.chunks(SOURCES_AT_ONCE) {
-        let filter = format!("{ports}( {} )", some.join(" or "));
+    for chunk in sources.chunks(SOURCES_AT_ONCE) {
+        let filter = format!("{ports}( {} )", chunk.join(" or "));
         let mut command = Command::new(program);
         command
             .args(["--kill", "--tcp", "--numeric", "--no-header"])

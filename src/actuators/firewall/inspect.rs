@@ -79,8 +79,8 @@ pub(super) fn compare(
     if !sets_fit(&sets) || chains.iter().any(|chain| chain.name != CHAIN) {
         return Ok(Comparison::TableDiffers);
     }
-    let counted = script::counters().all(|name| counters.contains(name));
-    if counted
+    let has_all_counters = script::counters().all(|name| counters.contains(name));
+    if has_all_counters
         && chain_fits(chains.first(), layout, coverage, links)
         && rules_fit(&rules, layout, coverage)
     {
@@ -148,10 +148,10 @@ pub(super) fn ranges(
 
 /// Whether all of our sets are there as they should be, and no other named one. (Anonymous sets
 /// belong to rules.)
-fn sets_fit(held: &[parse::HeldSet]) -> bool {
+fn sets_fit(installed: &[parse::HeldSet]) -> bool {
     /// `NFT_SET_ANONYMOUS`
     const ANONYMOUS: u32 = 1;
-    let named: BTreeMap<&str, (u32, u32, u32)> = held
+    let named: BTreeMap<&str, (u32, u32, u32)> = installed
         .iter()
         .filter(|set| set.flags & ANONYMOUS == 0)
         .map(|set| (set.name.as_str(), (set.flags, set.key_bytes, set.size)))
@@ -162,24 +162,27 @@ fn sets_fit(held: &[parse::HeldSet]) -> bool {
 /// Whether the chain is hooked where it should be. A newer kernel keeps the names of devices that
 /// went away, an older one forgets them: both are right.
 fn chain_fits(
-    held: Option<&parse::HeldChain>,
+    installed: Option<&parse::HeldChain>,
     layout: &Layout,
     coverage: &Coverage,
     links: &[Link],
 ) -> bool {
-    let Some(held) = held else {
+    let Some(installed) = installed else {
         return hooks_nowhere(layout, coverage);
     };
     let (_, priority) = layout.family().hook();
-    let on = |name: &str| held.devices.iter().any(|device| device == name);
-    let wanted = |name: &str| coverage.hooked.iter().any(|device| device.get() == name);
+    let is_hooked_on = |name: &str| installed.devices.iter().any(|device| device == name);
+    let is_wanted = |name: &str| coverage.hooked.iter().any(|device| device.get() == name);
     let is_gone = |name: &str| links.iter().all(|link| link.name != name);
-    held.hook == Some((layout.family().hook_number(), priority))
-        && coverage.hooked.iter().all(|device| on(device.get()))
-        && held
+    installed.hook == Some((layout.family().hook_number(), priority))
+        && coverage
+            .hooked
+            .iter()
+            .all(|device| is_hooked_on(device.get()))
+        && installed
             .devices
             .iter()
-            .all(|device| wanted(device) || is_gone(device))
+            .all(|device| is_wanted(device) || is_gone(device))
 }
 
 /// Whether the rules are those of the layout, in their order.

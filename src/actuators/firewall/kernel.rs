@@ -252,11 +252,11 @@ impl Kernel {
             .netlink
             .list(Verb::GetObject, table_ref, |object| {
                 let (name, packets, bytes) = parse::counter(object)?;
-                let (table_ref, set) = script::counters()
+                let (index, set) = script::counters()
                     .enumerate()
                     .find(|(_, counter)| *counter == name)?;
                 Some((
-                    table_ref,
+                    index,
                     DropCount {
                         set,
                         packets,
@@ -265,7 +265,7 @@ impl Kernel {
                 ))
             })
             .map_err(FirewallError::netlink("read the firewall's counters"))?;
-        drops.sort_by_key(|(table_ref, _)| *table_ref);
+        drops.sort_by_key(|(index, _)| *index);
         Ok(drops
             .into_iter()
             .map(|(_, count)| self.with_fast_path(count))
@@ -275,8 +275,8 @@ impl Kernel {
     /// How full the sets of single addresses are.
     pub(super) fn fills(&mut self, now: Timestamp) -> Vec<SetFill> {
         self.mirror.forget_ended(now);
-        let counts = |set: &SetId| set.holds() != Holds::Ranges && set.list != List::Probe;
-        let sets = SetId::ALL.into_iter().filter(counts);
+        let is_reported = |set: &SetId| set.holds() != Holds::Ranges && set.list != List::Probe;
+        let sets = SetId::ALL.into_iter().filter(is_reported);
         sets.map(|set| SetFill {
             set: set.name(),
             held: self.mirror.len(set),
@@ -292,21 +292,21 @@ impl Kernel {
 
     /// Deletes the table of a layout, if it is ours, without opening it first.
     pub(super) fn take_out(layout: &Layout) -> Result<(), FirewallError> {
-        let removing = FirewallError::netlink("remove the firewall's table");
-        let mut netlink = Netlink::open().map_err(removing)?;
+        let removal_error = FirewallError::netlink("remove the firewall's table");
+        let mut netlink = Netlink::open().map_err(removal_error)?;
         let table_ref = inspect::table_ref(layout);
         // The table's family may depend on the devices that existed when it was made.
         let other = TableRef {
             family: table_ref.family.other(),
             table: table_ref.table,
         };
-        if inspect::owner(&mut netlink, other).map_err(removing)? == Owner::Ours {
-            netlink.delete_table(other).map_err(removing)?;
+        if inspect::owner(&mut netlink, other).map_err(removal_error)? == Owner::Ours {
+            netlink.delete_table(other).map_err(removal_error)?;
         }
-        match inspect::owner(&mut netlink, table_ref).map_err(removing)? {
+        match inspect::owner(&mut netlink, table_ref).map_err(removal_error)? {
             Owner::Nobody => Ok(()),
             Owner::Foreign => Err(FirewallError::not_ours(table_ref)),
-            Owner::Ours => netlink.delete_table(table_ref).map_err(removing),
+            Owner::Ours => netlink.delete_table(table_ref).map_err(removal_error),
         }
     }
 
@@ -362,7 +362,7 @@ impl Kernel {
     fn update_lists(&mut self, changes: &[Change]) -> BTreeSet<Family> {
         let mut families = BTreeSet::new();
         for change in changes {
-            let denial = match *change {
+            let denied_net = match *change {
                 Change::Block { .. } | Change::SoftBlock { .. } | Change::Provisional { .. } => {
                     continue;
                 }
@@ -399,8 +399,8 @@ impl Kernel {
                     continue;
                 }
             };
-            if self.lists.denial_concerns_networks(&denial) {
-                families.insert(family(&denial));
+            if self.lists.denial_concerns_networks(&denied_net) {
+                families.insert(family(&denied_net));
             }
         }
         if !families.is_empty() {
@@ -497,11 +497,15 @@ impl Kernel {
         let set = SetId::new(List::PortBlocks, Family::of(address));
         let first = Single::new(address, 0);
         let last = Single::new(address, u16::MAX);
-        let asked = batch
+        let batched = batch
             .wanted
             .range((set, first.into())..=(set, last.into()))
             .map(|((_, range), _)| range.only());
-        let ports: Vec<Single> = self.mirror.between(set, first, last).chain(asked).collect();
+        let ports: Vec<Single> = self
+            .mirror
+            .between(set, first, last)
+            .chain(batched)
+            .collect();
         batch.wanted.extend(
             ports
                 .into_iter()
@@ -620,7 +624,7 @@ impl Kernel {
             range: single.into(),
             want,
         };
-        let before = edits.len();
+        let edits_before = edits.len();
         let has_moved =
             |single: &Single| self.list_for(set.list, address(set.family, single.at)) != set.list;
         let surplus = self.mirror.singles(set).filter(|(single, until)| {
@@ -628,16 +632,16 @@ impl Kernel {
                 && (has_moved(single) || !ends_by_itself(set, until.since(now)))
         });
         edits.extend(surplus.map(|(single, _)| edit(single, Want::Gone)));
-        let freed = edits.len().saturating_sub(before);
-        let mut room = self.mirror.room(set).saturating_add(freed);
+        let freed = edits.len().saturating_sub(edits_before);
+        let mut free_slots = self.mirror.room(set).saturating_add(freed);
         let mut refused = Vec::new();
         for (&single, &timeout) in wanted {
             match self.mirror.end(set, single) {
                 Some(until) if close(until, timeout, now) => {}
                 Some(_) => edits.push(edit(single, Want::Put { timeout })),
-                None if room == 0 => refused.push(no_room(set, single.into())),
+                None if free_slots == 0 => refused.push(no_room(set, single.into())),
                 None => {
-                    room = room.saturating_sub(1);
+                    free_slots = free_slots.saturating_sub(1);
                     edits.push(edit(single, Want::Added { timeout }));
                 }
             }
@@ -654,7 +658,7 @@ impl Kernel {
     ) -> BTreeMap<Single, Option<Duration>> {
         let mut wanted: BTreeMap<Single, Option<Duration>> = BTreeMap::new();
         let none = BTreeMap::new();
-        let (timed, more) = match set.list {
+        let (timed, local) = match set.list {
             List::AllowedNets
             | List::DeniedNets
             | List::Countries
@@ -691,20 +695,20 @@ impl Kernel {
             .map(|((address, port), until)| (address, *port, until));
         let timed = timed
             .iter()
-            .chain(more)
+            .chain(local)
             .map(|(address, until)| (address, 0, until));
         for (address, port, until) in timed.chain(ports) {
             let address = address.to_canonical();
-            let left = until.since(now).min(longest(set.list));
+            let remaining = until.since(now).min(longest(set.list));
             if Family::of(address) != set.family
                 || self.passing.hold(address)
                 || self.list_for(set.list, address) != set.list
             {
                 continue;
             }
-            if let Some(timeout) = timeout(left) {
-                let before = wanted.entry(Single::new(address, port)).or_default();
-                *before = (*before).max(Some(timeout));
+            if let Some(timeout) = timeout(remaining) {
+                let longest_timeout = wanted.entry(Single::new(address, port)).or_default();
+                *longest_timeout = (*longest_timeout).max(Some(timeout));
             }
         }
         wanted
@@ -748,8 +752,8 @@ fn plan_ranges(
     wanted: &Ranges,
     edits: &mut Vec<Edit>,
 ) -> Result<(), FirewallError> {
-    let held = inspect::ranges(netlink, table_ref, set);
-    let held = held.map_err(FirewallError::netlink("read the firewall's networks"))?;
+    let installed = inspect::ranges(netlink, table_ref, set);
+    let installed = installed.map_err(FirewallError::netlink("read the firewall's networks"))?;
     let wanted: BTreeSet<Range> = wanted.iter().collect();
     let edit = |range: &Range, want| Edit {
         set,
@@ -757,11 +761,16 @@ fn plan_ranges(
         want,
     };
     edits.extend(
-        held.difference(&wanted)
+        installed
+            .difference(&wanted)
             .map(|range| edit(range, Want::Gone)),
     );
     let fresh = Want::Added { timeout: None };
-    edits.extend(wanted.difference(&held).map(|range| edit(range, fresh)));
+    edits.extend(
+        wanted
+            .difference(&installed)
+            .map(|range| edit(range, fresh)),
+    );
     Ok(())
 }
 
@@ -806,15 +815,15 @@ const fn longest(list: List) -> Duration {
 fn close(until: Timestamp, wanted: Option<Duration>, now: Timestamp) -> bool {
     match wanted {
         None => until == Timestamp::MAX,
-        Some(left) => until.since(now).abs_diff(left) <= TOLERANCE,
+        Some(remaining) => until.since(now).abs_diff(remaining) <= TOLERANCE,
     }
 }
 
 /// Whether a surplus element may stay. A provisional block or a registered source that this process
 /// does not know ends by itself; an earlier run of this host may have made it. An element whose
 /// time is over is gone, or goes with the kernel's next sweep.
-fn ends_by_itself(set: SetId, left: Duration) -> bool {
-    left.is_zero()
+fn ends_by_itself(set: SetId, remaining: Duration) -> bool {
+    remaining.is_zero()
         || matches!(set.list, List::Home | List::Probe)
-        || (set.list == List::Provisional && left <= PROVISIONAL_LONGEST)
+        || (set.list == List::Provisional && remaining <= PROVISIONAL_LONGEST)
 }

@@ -62,9 +62,9 @@ impl TryFrom<String> for DeviceName {
 impl DeviceName {
     /// Validates the name, which must be safe to put into a script.
     pub fn try_new(name: &str) -> Result<Self, LayoutError> {
-        let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
+        let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
         let fits = (1..=MAX_DEVICE_NAME).contains(&name.len()) && !name.starts_with(['-', '.']);
-        if fits && name.bytes().all(safe) {
+        if fits && name.bytes().all(is_safe) {
             Ok(Self(name.to_owned()))
         } else {
             Err(LayoutError::Device(name.to_owned()))
@@ -343,9 +343,9 @@ impl Traffic {
         if sip_ports.is_empty() || sip_ports.len() > MAX_PORT_RANGES {
             return Err(LayoutError::PortRanges(sip_ports.len()));
         }
-        let longest = block_ports.len().max(system_ports.len());
-        if longest > MAX_BLOCK_PORT_RANGES {
-            return Err(LayoutError::BlockPortRanges(longest));
+        let range_count = block_ports.len().max(system_ports.len());
+        if range_count > MAX_BLOCK_PORT_RANGES {
+            return Err(LayoutError::BlockPortRanges(range_count));
         }
         Ok(Self {
             sip_ports,
@@ -388,8 +388,8 @@ pub(super) fn merged_ports(ranges: &[PortRange]) -> Result<Vec<PortRange>, Layou
             return Err(LayoutError::PortOrder { first, last });
         }
         match merged.last_mut() {
-            Some(before) if first <= before.last.saturating_add(1) => {
-                before.last = before.last.max(last)
+            Some(previous) if first <= previous.last.saturating_add(1) => {
+                previous.last = previous.last.max(last)
             }
             Some(_) | None => merged.push(range),
         }

@@ -64,8 +64,8 @@ impl Mirror {
 
     /// The single elements of a set, each with its expiry.
     pub(super) fn singles(&self, set: SetId) -> impl Iterator<Item = (Single, Timestamp)> {
-        let held = self.singles.get(&set).into_iter().flatten();
-        held.map(|(single, until)| (*single, *until))
+        let elements = self.singles.get(&set).into_iter().flatten();
+        elements.map(|(single, until)| (*single, *until))
     }
 
     /// The elements of a set from `first` to `last`, inclusive.
@@ -75,8 +75,9 @@ impl Mirror {
         first: Single,
         last: Single,
     ) -> impl Iterator<Item = Single> {
-        let held = self.singles.get(&set).into_iter();
-        held.flat_map(move |held| held.range(first..=last))
+        let elements = self.singles.get(&set).into_iter();
+        elements
+            .flat_map(move |elements| elements.range(first..=last))
             .map(|(single, _)| *single)
     }
 
@@ -107,22 +108,22 @@ impl Mirror {
         if !set.is_mirrored() {
             return;
         }
-        let held = self.singles.entry(set).or_default();
+        let elements = self.singles.entry(set).or_default();
         match (want, outcome) {
             (_, Outcome::Full) => {}
             (Want::Gone, _) => {
-                held.remove(&range.only());
+                elements.remove(&range.only());
             }
             (Want::Added { timeout } | Want::Put { timeout }, _) => {
-                held.insert(range.only(), end_after(timeout, now));
+                elements.insert(range.only(), end_after(timeout, now));
             }
         }
     }
 
     /// Removes the elements that have certainly expired in the kernel.
     pub(super) fn forget_ended(&mut self, now: Timestamp) {
-        for held in self.singles.values_mut() {
-            held.retain(|_, until| now < until.after(CLOCK_SLACK));
+        for elements in self.singles.values_mut() {
+            elements.retain(|_, until| now < until.after(CLOCK_SLACK));
         }
     }
 
@@ -137,8 +138,8 @@ impl Mirror {
             if !set.is_mirrored() {
                 continue;
             }
-            let held = inspect::singles(netlink, table_ref, set)?;
-            let ends = held
+            let elements = inspect::singles(netlink, table_ref, set)?;
+            let ends = elements
                 .into_iter()
                 .map(|(single, left)| (single, end_after(left, now)));
             self.singles.insert(set, ends.collect());

@@ -135,8 +135,8 @@ impl Netlink {
             return Ok(Reply::Committed);
         };
         let first = self.begin_batch();
-        for (at, step) in steps.iter().enumerate() {
-            let answer = if at == last {
+        for (index, step) in steps.iter().enumerate() {
+            let answer = if index == last {
                 Answer::Acknowledge
             } else {
                 Answer::None
@@ -210,11 +210,11 @@ impl Netlink {
         mut read: impl FnMut(Attributes<'_>) -> T,
     ) -> Result<Option<T>, NetlinkError> {
         let mut found = None;
-        let asked = self.send_request(
+        let result = self.send_request(
             |request, sequence| request.get_table(table_ref, sequence),
             &mut |attributes| found = Some(read(attributes)),
         );
-        match asked {
+        match result {
             Ok(_) => Ok(found),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error),
@@ -306,7 +306,7 @@ where {
     fn send_request(
         &mut self,
         write: impl FnOnce(&mut Encoder, u32),
-        each: &mut dyn FnMut(Attributes<'_>),
+        on_payload: &mut dyn FnMut(Attributes<'_>),
     ) -> Result<Ending, NetlinkError> {
         let sequence = self.next_sequence();
         self.request.clear();
@@ -319,12 +319,12 @@ where {
             }
             for message in Messages(&self.answer) {
                 let Message {
-                    sequence: about,
+                    sequence: reply_sequence,
                     body,
                     interrupted,
                     ..
                 } = message?;
-                if about != sequence {
+                if reply_sequence != sequence {
                     continue;
                 }
                 if interrupted {
@@ -333,7 +333,7 @@ where {
                 match body {
                     Body::Acknowledged | Body::Done => return Ok(ending),
                     Body::Refused(number) => return Err(refused(number)),
-                    Body::Payload(payload) => each(attributes_of(payload)),
+                    Body::Payload(payload) => on_payload(attributes_of(payload)),
                 }
             }
         }
@@ -356,7 +356,11 @@ where {
 
     /// Reads the kernel's answer to a transaction whose messages follow the sequence number
     /// `first`.
-    fn read_transaction_reply(&mut self, first: u32, steps: usize) -> Result<Reply, NetlinkError> {
+    fn read_transaction_reply(
+        &mut self,
+        first: u32,
+        step_count: usize,
+    ) -> Result<Reply, NetlinkError> {
         let mut acknowledged = false;
         let mut reasons = Vec::new();
         loop {
@@ -373,13 +377,13 @@ where {
             }
             for message in Messages(&self.answer) {
                 let Message { sequence, body, .. } = message?;
-                let at = usize::try_from(sequence.wrapping_sub(first)).unwrap_or(usize::MAX);
-                match (body, at.checked_sub(1)) {
+                let offset = usize::try_from(sequence.wrapping_sub(first)).unwrap_or(usize::MAX);
+                match (body, offset.checked_sub(1)) {
                     (Body::Refused(number), None) => return Err(refused(number)),
-                    (Body::Refused(number), Some(step)) if step < steps => {
+                    (Body::Refused(number), Some(step)) if step < step_count => {
                         reasons.push((step, number))
                     }
-                    (Body::Acknowledged, Some(step)) if step < steps => acknowledged = true,
+                    (Body::Acknowledged, Some(step)) if step < step_count => acknowledged = true,
                     (Body::Acknowledged | Body::Done | Body::Refused(_) | Body::Payload(_), _) => {}
                 }
             }
@@ -432,6 +436,6 @@ where {
     }
 }
 
-fn refused(number: i32) -> NetlinkError {
-    NetlinkError::Refused(io::Error::from_raw_os_error(number))
+fn refused(errno_value: i32) -> NetlinkError {
+    NetlinkError::Refused(io::Error::from_raw_os_error(errno_value))
 }

@@ -82,13 +82,13 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
 /// The output of the program's version option.
 pub(super) fn version() -> Result<String, NftError> {
     let program = program()?;
-    let said = Command::new(program)
+    let output = Command::new(program)
         .arg("--version")
         .env_clear()
         .current_dir("/")
         .output();
-    let said = said.map_err(|source| NftError::Run { program, source })?;
-    Ok(String::from_utf8_lossy(&said.stdout).trim().to_owned())
+    let output = output.map_err(|source| NftError::Run { program, source })?;
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 fn program() -> Result<&'static str, NftError> {
@@ -126,7 +126,7 @@ fn error_output(mut child: Child) -> String {
     let mut bytes = Vec::new();
     if let Some(pipe) = child.stderr.take() {
         // A read error is ignored, since partial output is better than none.
-        let _read = pipe.take(MAX_ERROR_OUTPUT).read_to_end(&mut bytes);
+        let _ = pipe.take(MAX_ERROR_OUTPUT).read_to_end(&mut bytes);
     }
     let text = String::from_utf8_lossy(&bytes);
     text.split_whitespace().collect::<Vec<_>>().join(" ")

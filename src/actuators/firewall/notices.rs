@@ -58,18 +58,18 @@ impl Notices {
     pub fn muted<T>(&self, work: impl FnOnce() -> T) -> T {
         // If either fails, the regular convergence still repairs the table.
         let _ = self.socket.drop_membership(GROUP);
-        let done = work();
+        let result = work();
         let _ = self.socket.add_membership(GROUP);
-        done
+        result
     }
 
     fn concerns_table(&self, message: &Message<'_>) -> bool {
         let is_element = [Verb::NewElement, Verb::DeleteElement]
             .map(Verb::number)
             .contains(&message.kind);
-        let Body::Payload(thing) = message.body else {
+        let Body::Payload(payload) = message.body else {
             return false;
         };
-        !is_element && attributes_of(thing).text(attribute::TABLE) == Some(self.table.get())
+        !is_element && attributes_of(payload).text(attribute::TABLE) == Some(self.table.get())
     }
 }

@@ -23,12 +23,12 @@ pub(super) fn attributes_of(payload: &[u8]) -> Attributes<'_> {
 pub(super) fn comment(attributes: Attributes<'_>, kind: u16) -> Option<&str> {
     let mut data = attributes.value(kind)?;
     while let [tag, length, rest @ ..] = data {
-        let (value, behind) = rest.split_at_checked(usize::from(*length))?;
+        let (value, remainder) = rest.split_at_checked(usize::from(*length))?;
         if *tag == COMMENT {
             let text = value.strip_suffix(&[0]).unwrap_or(value);
             return std::str::from_utf8(text).ok();
         }
-        data = behind;
+        data = remainder;
     }
     None
 }

@@ -183,15 +183,15 @@ impl Ranges {
         self.insert_range(Range::of(net));
     }
 
-    pub(super) fn insert_range(&mut self, mut whole: Range) {
-        while let Some(near) = self.highest_from(whole.last.saturating_add(1))
-            && whole.first <= near.last.saturating_add(1)
+    pub(super) fn insert_range(&mut self, mut merged: Range) {
+        while let Some(neighbour) = self.highest_from(merged.last.saturating_add(1))
+            && merged.first <= neighbour.last.saturating_add(1)
         {
-            self.last.remove(&near.first);
-            whole.first = whole.first.min(near.first);
-            whole.last = whole.last.max(near.last);
+            self.last.remove(&neighbour.first);
+            merged.first = merged.first.min(neighbour.first);
+            merged.last = merged.last.max(neighbour.last);
         }
-        self.last.insert(whole.first, whole.last);
+        self.last.insert(merged.first, merged.last);
     }
 
     /// The ranges of a feed, which neither overlap nor touch already.
@@ -204,15 +204,17 @@ impl Ranges {
     /// Removes a network's addresses from the ranges.
     pub(super) fn remove(&mut self, net: &IpNet) {
         let hole = Range::of(net);
-        while let Some(near) = self.highest_from(hole.last)
-            && hole.first <= near.last
+        while let Some(overlapping) = self.highest_from(hole.last)
+            && hole.first <= overlapping.last
         {
-            self.last.remove(&near.first);
-            if near.first < hole.first {
-                self.last.insert(near.first, hole.first.saturating_sub(1));
+            self.last.remove(&overlapping.first);
+            if overlapping.first < hole.first {
+                self.last
+                    .insert(overlapping.first, hole.first.saturating_sub(1));
             }
-            if hole.last < near.last {
-                self.last.insert(hole.last.saturating_add(1), near.last);
+            if hole.last < overlapping.last {
+                self.last
+                    .insert(hole.last.saturating_add(1), overlapping.last);
             }
         }
     }

@@ -91,8 +91,8 @@ pub(super) struct Rule {
 /// The rules of a layout, in order. `repeats` are the devices whose frames have already passed
 /// another hooked device.
 pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
-    let sip = ports(&layout.traffic().sip_ports);
-    let block = ports(&layout.traffic().block_ports);
+    let sip_ports = ports(&layout.traffic().sip_ports);
+    let block_ports = ports(&layout.traffic().block_ports);
     let at_systems = ports(&layout.traffic().system_ports);
     let is_awake = |list: List| layout.awake().contains(&list);
     let is_on = |meter: &Meter| match meter.meter_kind {
@@ -114,7 +114,9 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
         if set.list == List::BlockedNets {
             rules.extend(pass_other_ports(layout.traffic()));
         }
-        rules.extend(rule(*set, &sip, &block).or_else(|| rule_at_systems(*set, &at_systems)));
+        rules.extend(
+            rule(*set, &sip_ports, &block_ports).or_else(|| rule_at_systems(*set, &at_systems)),
+        );
         if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional)
         {
             let source = format!(
@@ -131,7 +133,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     let limits: Vec<Rule> = Meter::ALL
         .into_iter()
         .filter(is_on)
-        .map(|meter| limit(meter, &sip))
+        .map(|meter| limit(meter, &sip_ports))
         .collect();
     if !limits.is_empty() {
         rules.extend(count_once(repeats));
@@ -162,7 +164,7 @@ fn pass_other_ports(
     })
 }
 
-fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
+fn rule(set: SetId, sip_ports: &str, block_ports: &str) -> Option<Rule> {
     let name = set.name();
     let protocol = protocol(set.family);
     let pair = format!("{protocol} saddr . {protocol} daddr");
@@ -180,12 +182,12 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
             drop_rule(name, &format!("{protocol} saddr @{name}"), "")
         }
         List::Blocked | List::Provisional | List::PartlyBlocked | List::BlockedNets => {
-            drop_rule(name, &format!("{protocol} saddr @{name}"), block)
+            drop_rule(name, &format!("{protocol} saddr @{name}"), block_ports)
         }
         // A rule is recognised by its comment, so this one replaces a rule that does not exempt
         // `home`, the set of registered sources.
         List::Feeds | List::FeedNets => {
-            let Rule { comment, statement } = drop_unless_home(set, block);
+            let Rule { comment, statement } = drop_unless_home(set, block_ports);
             Rule {
                 comment: format!("{comment} -home"),
                 statement,
@@ -195,23 +197,23 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
         // it.
         List::PortBlocks => {
             let source = format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
-            drop_rule(name, &source, sip)
+            drop_rule(name, &source, sip_ports)
         }
-        List::Soft => drop_rule(name, &format!("{protocol} saddr @{name}"), sip),
+        List::Soft => drop_rule(name, &format!("{protocol} saddr @{name}"), sip_ports),
         // A server's trunks need its name server, which may be a server of another customer.
         List::Pairs => {
             let source = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS}");
-            drop_rule(name, &source, block)
+            drop_rule(name, &source, block_ports)
         }
-        List::SoftPairs => drop_rule(name, &format!("{pair} @{name}"), sip),
+        List::SoftPairs => drop_rule(name, &format!("{pair} @{name}"), sip_ports),
         List::PairPorts => drop_rule(
             name,
             &format!("meta l4proto {{ tcp, udp }} {pair} . th sport @{name}"),
-            sip,
+            sip_ports,
         ),
         List::Home | List::Flooded | List::OfCountry(_) => return None,
         List::SystemPorts | List::AroundPhones | List::SparedPhones => return None,
-        List::Countries => drop_unless_home(set, block),
+        List::Countries => drop_unless_home(set, block_ports),
     })
 }
 
@@ -234,13 +236,13 @@ fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
     let protocol = protocol(set.family);
     let phone = format!("{protocol} saddr . {protocol} daddr . th sport");
     let source = if set.list == List::AroundPhones {
-        let site = if set.family == Family::V6 {
+        let prefix_mask = if set.family == Family::V6 {
             " & ffff:ffff:ffff:ffff::"
         } else {
             ""
         };
         let spared = SetId::new(List::SparedPhones, set.family).name();
-        format!("{protocol} saddr{site} . {protocol} daddr @{name} {phone} != @{spared}")
+        format!("{protocol} saddr{prefix_mask} . {protocol} daddr @{name} {phone} != @{spared}")
     } else {
         (set.list == List::SystemPorts).then(|| format!("{phone} @{name}"))?
     };
@@ -273,13 +275,13 @@ fn count_once(repeats: &[DeviceName]) -> Option<Rule> {
 }
 
 /// Drops what exceeds the rate of its source, of the network that it belongs to, or of its target.
-fn limit(meter: Meter, sip: &str) -> Rule {
+fn limit(meter: Meter, sip_ports: &str) -> Rule {
     let name = meter.name();
     let protocol = protocol(meter.family);
     let (port, rate) = match meter.meter_kind {
         MeterKind::Tftp => (TFTP, "10/minute burst 60 packets"),
         MeterKind::Dns => (DNS, "20/second burst 100 packets"),
-        MeterKind::UnknownSources => return limit_unknown_sources(meter, sip),
+        MeterKind::UnknownSources => return limit_unknown_sources(meter, sip_ports),
     };
     let network = match (meter.meter_kind, meter.family) {
         (MeterKind::Tftp | MeterKind::UnknownSources, Family::V4) => "",
@@ -308,16 +310,16 @@ fn limit(meter: Meter, sip: &str) -> Rule {
 
 /// Drops what unknown sources send to a flooded address beyond their common rate. The address comes
 /// first: nearly always none is flooded, and a packet costs one lookup in an empty set.
-fn limit_unknown_sources(meter: Meter, sip: &str) -> Rule {
+fn limit_unknown_sources(meter: Meter, sip_ports: &str) -> Rule {
     let name = meter.name();
     let protocol = protocol(meter.family);
     let [flooded, home] =
         [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
     let Rate { per_second, burst } = UNKNOWN_SOURCE_RATE;
     Rule {
-        comment: format!("limit {name} {per_second}+{burst} to {}", named(sip)),
+        comment: format!("limit {name} {per_second}+{burst} to {}", named(sip_ports)),
         statement: format!(
-            "{protocol} daddr @{flooded} udp dport {{ {sip} }} {protocol} saddr != @{home} update @{name} {{ {protocol} daddr limit rate over {per_second}/second burst {burst} packets }} counter name \"{name}\" drop"
+            "{protocol} daddr @{flooded} udp dport {{ {sip_ports} }} {protocol} saddr != @{home} update @{name} {{ {protocol} daddr limit rate over {per_second}/second burst {burst} packets }} counter name \"{name}\" drop"
         ),
     }
 }
@@ -521,8 +523,8 @@ impl Script {
     pub(super) fn elements(&mut self, layout: &Layout, set: SetId, elements: &[Element]) {
         let family = layout.family().name();
         let table = layout.table().get();
-        for some in elements.chunks(ELEMENTS_PER_LINE) {
-            let list: Vec<String> = some.iter().map(|element| element.text(set)).collect();
+        for chunk in elements.chunks(ELEMENTS_PER_LINE) {
+            let list: Vec<String> = chunk.iter().map(|element| element.text(set)).collect();
             let name = set.name();
             let list = list.join(", ");
             self.line(format_args!(
@@ -563,8 +565,8 @@ impl Script {
 
     /// Appends one command.
     pub(super) fn line(&mut self, line: std::fmt::Arguments<'_>) {
-        // Writing to a text cannot fail.
-        let _written = writeln!(self.text, "{line}");
+        // Writing to a `String` cannot fail.
+        let _ = writeln!(self.text, "{line}");
     }
 }
 

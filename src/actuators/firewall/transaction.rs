@@ -111,8 +111,8 @@ pub(super) fn settle(
 ) -> Result<Vec<Outcome>, TransactionError> {
     let mut outcomes = Vec::with_capacity(edits.len());
     let are_ranges = edits.iter().all(|edit| edit.set.holds() == Holds::Ranges);
-    for some in edits.chunks(if are_ranges { MAX_RANGES } else { MAX_EDITS }) {
-        settle_some(netlink, table_ref, some, &mut outcomes)?;
+    for chunk in edits.chunks(if are_ranges { MAX_RANGES } else { MAX_EDITS }) {
+        settle_some(netlink, table_ref, chunk, &mut outcomes)?;
     }
     Ok(outcomes)
 }
@@ -132,14 +132,14 @@ fn settle_some(
                 return Ok(());
             }
             Reply::Refused(reasons) => {
-                for (step, number) in reasons {
+                for (step, errno_value) in reasons {
                     let Some(&owner) = owners.get(step) else {
                         continue;
                     };
                     let (Some(edit), Some(form)) = (edits.get(owner), forms.get_mut(owner)) else {
                         continue;
                     };
-                    *form = next_form(edit.set, *form, number)?;
+                    *form = next_form(edit.set, *form, errno_value)?;
                 }
             }
             Reply::Overflow => {
@@ -174,15 +174,15 @@ const fn outcome(form: Form) -> Outcome {
 }
 
 /// The form after a refusal. An edit that is decided may be refused again, for its other steps.
-fn next_form(set: SetId, form: Form, number: i32) -> Result<Form, TransactionError> {
-    match (form, number) {
+fn next_form(set: SetId, form: Form, errno_value: i32) -> Result<Form, TransactionError> {
+    match (form, errno_value) {
         (Form::Add { timeout }, errno::EXISTS) => match set.holds() {
             Holds::TimedAddresses
             | Holds::TimedPorts
             | Holds::TimedPairs
             | Holds::TimedPairPorts
             | Holds::Addresses => Ok(Form::Put { timeout }),
-            Holds::Ranges => Err(refused(set, number)),
+            Holds::Ranges => Err(refused(set, errno_value)),
         },
         (Form::Add { .. } | Form::Put { .. }, errno::NOT_FOUND) => {
             Err(TransactionError::NoSet(set.name()))
@@ -192,15 +192,15 @@ fn next_form(set: SetId, form: Form, number: i32) -> Result<Form, TransactionErr
         (Form::Gone | Form::Remove, errno::NOT_FOUND) => Ok(Form::Done),
         (Form::Done | Form::Left, _) => Ok(form),
         (Form::Add { .. } | Form::Put { .. } | Form::Gone | Form::Remove, _) => {
-            Err(refused(set, number))
+            Err(refused(set, errno_value))
         }
     }
 }
 
-fn refused(set: SetId, number: i32) -> TransactionError {
+fn refused(set: SetId, errno_value: i32) -> TransactionError {
     TransactionError::Refused {
         set: set.name(),
-        source: std::io::Error::from_raw_os_error(number),
+        source: std::io::Error::from_raw_os_error(errno_value),
     }
 }
 
@@ -214,9 +214,9 @@ fn steps(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
             range,
             want: _,
         } = *edit;
-        let those = form_steps(set, *form);
+        let edit_steps = form_steps(set, *form);
         steps.extend(
-            those
+            edit_steps
                 .into_iter()
                 .flatten()
                 .map(|step| ElementStep { set, range, step }),

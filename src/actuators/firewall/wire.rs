@@ -221,16 +221,16 @@ impl Encoder {
 
     /// Opens a transaction.
     pub(super) fn begin_batch(&mut self, sequence: u32) {
-        let begun = self.writer.begin(BATCH_BEGIN, NLM_F_REQUEST, sequence);
+        let message_start = self.writer.begin(BATCH_BEGIN, NLM_F_REQUEST, sequence);
         self.generic(0, SUBSYSTEM);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Commits a transaction.
     pub(super) fn end_batch(&mut self, sequence: u32) {
-        let begun = self.writer.begin(BATCH_END, NLM_F_REQUEST, sequence);
+        let message_start = self.writer.begin(BATCH_END, NLM_F_REQUEST, sequence);
         self.generic(0, SUBSYSTEM);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Adds or removes many single addresses with one message, within a transaction.
@@ -243,18 +243,18 @@ impl Encoder {
         sequence: u32,
     ) {
         let (verb, flags, timeout) = step.message();
-        let begun = self
-            .writer
-            .begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
+        let message_start =
+            self.writer
+                .begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
-        for at in addresses.iter() {
+        for address in addresses.iter() {
             self.set_element(
                 set,
                 Single {
-                    at: *at,
+                    at: *address,
                     port: 0,
                     to: 0,
                 },
@@ -263,7 +263,7 @@ impl Encoder {
             );
         }
         self.writer.end_attribute(list);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Encodes one change of a set, within a transaction.
@@ -275,7 +275,7 @@ impl Encoder {
         answer: Answer,
     ) {
         let (verb, flags, timeout) = change.step.message();
-        let begun = self.writer.begin(
+        let message_start = self.writer.begin(
             verb.number(),
             NLM_F_REQUEST | flags | flag(answer),
             sequence,
@@ -284,15 +284,15 @@ impl Encoder {
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, change.set.name());
         if change.step == Step::Flush {
-            return self.writer.end_message(begun);
+            return self.writer.end_message(message_start);
         }
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
-        let ends = match change.set.holds() {
+        let end_count = match change.set.holds() {
             Holds::TimedAddresses | Holds::TimedPorts | Holds::Addresses => 1,
             Holds::TimedPairs | Holds::TimedPairPorts => 1,
             Holds::Ranges => 2,
         };
-        for end in change.range.ends(change.set.family).take(ends) {
+        for end in change.range.ends(change.set.family).take(end_count) {
             self.set_element(
                 change.set,
                 Single {
@@ -304,46 +304,46 @@ impl Encoder {
             );
         }
         self.writer.end_attribute(list);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Deletes a table with everything in it, within a transaction.
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
-        let begun = self.writer.begin(
+        let message_start = self.writer.begin(
             Verb::DeleteTable.number(),
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
         );
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Asks for one table.
     pub(super) fn get_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
-        let begun = self
-            .writer
-            .begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
+        let message_start =
+            self.writer
+                .begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Asks how often the rules of this namespace were changed.
     pub(super) fn get_generation(&mut self, sequence: u32) {
-        let begun = self.writer.begin(
+        let message_start = self.writer.begin(
             Verb::GetGeneration.number(),
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
         );
         self.generic(0, 0);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Asks for everything of a kind in a table. (The kernel lists chains of all tables of the
     /// family.)
     pub(super) fn dump(&mut self, verb: Verb, table_ref: TableRef<'_>, sequence: u32) {
-        let begun = self
+        let message_start = self
             .writer
             .begin(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(table_ref.family.number(), 0);
@@ -352,12 +352,12 @@ impl Encoder {
             self.writer
                 .attribute(attribute::OBJECT_TYPE, &COUNTER_OBJECT.to_be_bytes());
         }
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Asks for the elements of a set.
     pub(super) fn dump_elements(&mut self, table_ref: TableRef<'_>, set: &str, sequence: u32) {
-        let begun = self.writer.begin(
+        let message_start = self.writer.begin(
             Verb::GetElement.number(),
             NLM_F_REQUEST | NLM_F_DUMP,
             sequence,
@@ -365,7 +365,7 @@ impl Encoder {
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Asks for one element of a set.
@@ -376,7 +376,7 @@ impl Encoder {
         sequence: u32,
     ) {
         let (set, at) = element_key;
-        let begun = self.writer.begin(
+        let message_start = self.writer.begin(
             Verb::GetElement.number(),
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
@@ -387,21 +387,21 @@ impl Encoder {
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
         self.set_element(set, Single { at, port: 0, to: 0 }, Side::Opening, None);
         self.writer.end_attribute(list);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Requests all conntrack entries.
     pub(super) fn dump_flows(&mut self, sequence: u32) {
-        let begun = self
+        let message_start = self
             .writer
             .begin(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(0, 0);
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     /// Deletes a conntrack entry.
     pub(super) fn delete_flow(&mut self, flow: &Tracked, sequence: u32) {
-        let begun = self
+        let message_start = self
             .writer
             .begin(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(
@@ -417,7 +417,7 @@ impl Encoder {
         if let Some(zone) = &flow.zone {
             self.writer.attribute(attribute::FLOW_ZONE, zone);
         }
-        self.writer.end_message(begun);
+        self.writer.end_message(message_start);
     }
 
     fn set_element(

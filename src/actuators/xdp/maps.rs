@@ -59,10 +59,10 @@ impl Maps {
     }
 
     /// Adds or updates the entry of a dropped address.
-    pub(super) fn hold(&mut self, address: IpAddr, words: HoldValue) -> Result<Room, Failure> {
+    pub(super) fn hold(&mut self, address: IpAddr, value: HoldValue) -> Result<Room, Failure> {
         insertion_result(match address {
-            IpAddr::V4(v4) => self.v4.held.insert(v4.octets(), words, 0),
-            IpAddr::V6(v6) => self.v6.held.insert(v6.octets(), words, 0),
+            IpAddr::V4(v4) => self.v4.held.insert(v4.octets(), value, 0),
+            IpAddr::V6(v6) => self.v6.held.insert(v6.octets(), value, 0),
         })
     }
 
@@ -134,11 +134,11 @@ fn take<M: TryFrom<aya::maps::Map, Error = MapError>>(
     name: &str,
 ) -> Result<M, Failure> {
     let operation = "take the fast path's maps";
-    let lacking = || Failure {
+    let missing = || Failure {
         operation,
         cause: format!("there is no {name}"),
     };
-    M::try_from(ebpf.take_map(name).ok_or_else(lacking)?).map_err(Failure::of(operation))
+    M::try_from(ebpf.take_map(name).ok_or_else(missing)?).map_err(Failure::of(operation))
 }
 
 /// Converts the result of an insertion. A full map is not an error.
@@ -168,6 +168,6 @@ fn removal_result(removed: Result<(), MapError>) -> Result<(), Failure> {
     }
 }
 
-fn is_any_errno(error: &std::io::Error, any: &[Errno]) -> bool {
-    Errno::from_io_error(error).is_some_and(|errno| any.contains(&errno))
+fn is_any_errno(error: &std::io::Error, errnos: &[Errno]) -> bool {
+    Errno::from_io_error(error).is_some_and(|errno| errnos.contains(&errno))
 }

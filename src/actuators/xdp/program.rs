@@ -86,7 +86,7 @@ impl Program {
                 maximum: None,
             },
         );
-        let loading = Failure::of("bring the program into the kernel");
+        let load_error = Failure::of("bring the program into the kernel");
         // `Ebpf::load` would read the kernel's BTF twice.
         let mut ebpf = EbpfLoader::new()
             .load(OBJECT)
@@ -96,7 +96,10 @@ impl Program {
             cause: "it is not there".to_owned(),
         });
         for name in PROGRAMS {
-            outcome = xdp(&mut ebpf, name)?.load().map_err(loading).map(|()| name);
+            outcome = xdp(&mut ebpf, name)?
+                .load()
+                .map_err(load_error)
+                .map(|()| name);
             if outcome.is_ok() {
                 break;
             }
@@ -131,15 +134,15 @@ impl Program {
     pub(super) fn without_room(&self) -> usize {
         self.networks_without_room
             .values()
-            .fold(self.without_room.len(), |sum, more| {
-                sum.saturating_add(*more)
+            .fold(self.without_room.len(), |sum, count| {
+                sum.saturating_add(*count)
             })
     }
 
     pub(super) fn attach(&mut self, devices: &[DeviceName]) -> Result<(), Failure> {
         let links = links().map_err(Failure::of("look at the network devices"))?;
         // A device that has just vanished is not a failure.
-        let here = |device| {
+        let present = |device| {
             Some((
                 device,
                 links
@@ -147,20 +150,21 @@ impl Program {
                     .find(|link| link.name == DeviceName::get(device))?,
             ))
         };
-        let here: BTreeMap<&DeviceName, &Link> = devices.iter().filter_map(here).collect();
+        let present: BTreeMap<&DeviceName, &Link> = devices.iter().filter_map(present).collect();
         let xdp = xdp(&mut self.ebpf, self.name)?;
-        let is_here = |name: &DeviceName, device: &Device| {
-            here.get(name)
+        let is_present = |name: &DeviceName, device: &Device| {
+            present
+                .get(name)
                 .is_some_and(|link| link.number == device.number)
         };
-        let gone = self.devices.extract_if(.., |name, device| {
-            !is_here(name, device) || device.attached.is_err()
+        let stale = self.devices.extract_if(.., |name, device| {
+            !is_present(name, device) || device.attached.is_err()
         });
-        for (link, _) in gone.filter_map(|(_, device)| device.attached.ok()) {
+        for (link, _) in stale.filter_map(|(_, device)| device.attached.ok()) {
             xdp.detach(link)
                 .map_err(Failure::of("take the program off a device"))?;
         }
-        for (name, link) in here {
+        for (name, link) in present {
             if !self.devices.contains_key(name) {
                 let device = Device {
                     number: link.number,
@@ -275,19 +279,19 @@ impl Program {
         list: Networks,
         wanted: BTreeSet<IpNet>,
     ) -> Result<(), Failure> {
-        let held = self.networks.entry(list).or_default();
-        let changed: Vec<IpNet> = held.symmetric_difference(&wanted).copied().collect();
-        for net in held.difference(&wanted) {
+        let installed = self.networks.entry(list).or_default();
+        let changed: Vec<IpNet> = installed.symmetric_difference(&wanted).copied().collect();
+        for net in installed.difference(&wanted) {
             self.maps.remove(list, *net)?;
         }
-        held.retain(|net| wanted.contains(net));
+        installed.retain(|net| wanted.contains(net));
         let mut without_room: usize = 0;
         for net in wanted {
-            if held.contains(&net) {
+            if installed.contains(&net) {
                 continue;
             }
             match self.maps.add(list, net)? {
-                Room::Found => drop(held.insert(net)),
+                Room::Found => drop(installed.insert(net)),
                 Room::None => without_room = without_room.saturating_add(1),
             }
         }
@@ -305,17 +309,21 @@ impl Program {
         }
     }
 
-    pub(super) fn dropped(&self, of: IpAddr, reason: Option<Reason>) -> Result<Dropped, Failure> {
+    pub(super) fn dropped(
+        &self,
+        family_address: IpAddr,
+        reason: Option<Reason>,
+    ) -> Result<Dropped, Failure> {
         let reasons = u32::try_from(REASONS).unwrap_or(u32::MAX);
-        let family = if of.is_ipv4() {
+        let family_offset = if family_address.is_ipv4() {
             0
         } else {
             reasons.saturating_add(1)
         };
-        let within = reason.map_or(reasons, |reason| {
+        let reason_offset = reason.map_or(reasons, |reason| {
             u32::try_from(slot(reason)).unwrap_or(u32::MAX)
         });
-        self.maps.count(family.saturating_add(within))
+        self.maps.count(family_offset.saturating_add(reason_offset))
     }
 
     pub(super) fn try_frame(
@@ -377,7 +385,7 @@ impl Entry {
     /// passed to the sensors, since it may be the proof.
     fn words(&self, now: u64) -> HoldValue {
         let [denied, blocked, provisional, soft] = self.until;
-        let shown_at = if [denied, blocked, provisional] == [0; 3] {
+        let last_passed_at = if [denied, blocked, provisional] == [0; 3] {
             0
         } else {
             now
@@ -388,7 +396,7 @@ impl Entry {
             provisional,
             soft,
             self.ports_only,
-            shown_at,
+            last_passed_at,
         ]
     }
 }
@@ -423,12 +431,12 @@ fn attach(
 
 fn xdp<'a>(ebpf: &'a mut Ebpf, name: &str) -> Result<&'a mut Xdp, Failure> {
     let operation = "find the program";
-    let lacking = || Failure {
+    let missing = || Failure {
         operation,
         cause: format!("there is no {name}"),
     };
     ebpf.program_mut(name)
-        .ok_or_else(lacking)?
+        .ok_or_else(missing)?
         .try_into()
         .map_err(Failure::of(operation))
 }

@@ -67,13 +67,13 @@ pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     };
     cluster.set_up(servers, day.customers)?;
     cluster.cut()?;
-    let before = cluster.log.len();
+    let entries_before = cluster.log.len();
     for round in 0..rounds {
         cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
         cluster.work()?;
     }
     cluster.cut()?;
-    let entries_of_the_day = cluster.log.len() - before;
+    let entries_of_the_day = cluster.log.len() - entries_before;
     let configuration = seed::write_host(&day.data, cluster.log.into_iter())?;
     output::merge(&Written {
         servers,
@@ -311,7 +311,7 @@ impl Cluster {
             })?;
             self.do_tasks()?;
         }
-        for (server, turn, host) in Vec::from_iter(
+        for (server, generation, host) in Vec::from_iter(
             self.state()
                 .servers()
                 .map(|server| (server.id, server.generation, server.place.host)),
@@ -320,7 +320,7 @@ impl Cluster {
                 host,
                 Report::Condition {
                     server,
-                    generation: turn,
+                    generation,
                     condition: Condition::Running(None),
                 },
             )?;
@@ -368,7 +368,7 @@ impl Cluster {
     /// Does all that is due, as the leader and the hosts would.
     fn work(&mut self) -> anyhow::Result<()> {
         loop {
-            let before = self.log.len();
+            let entries_before = self.log.len();
             while self.report(FIRST, Report::Due)? {}
             self.do_tasks()?;
             for host in Vec::from_iter(self.state().engine_hosts()) {
@@ -377,7 +377,7 @@ impl Cluster {
             for host in Vec::from_iter(self.state().engine_hosts()) {
                 self.clean(host)?;
             }
-            if self.log.len() == before {
+            if self.log.len() == entries_before {
                 return Ok(());
             }
         }
@@ -441,8 +441,8 @@ impl Cluster {
                     .collect(),
             ),
         )?;
-        for some in routines.chunks(REPORTED_AT_ONCE) {
-            let results = some
+        for chunk in routines.chunks(REPORTED_AT_ONCE) {
+            let results = chunk
                 .iter()
                 .map(|(id, run)| (*id, *run, RoutineResult::Copied(self.number().into())))
                 .collect();
@@ -455,13 +455,13 @@ impl Cluster {
         let leftovers = self
             .state()
             .leftovers()
-            .map(|(left, _)| left)
-            .filter(|left| left.place.host == host);
+            .map(|(leftover, _)| leftover)
+            .filter(|leftover| leftover.place.host == host);
         let (spent, others): (Vec<_>, Vec<_>) = leftovers
             .cloned()
-            .partition(|left| self.state().is_spent(left));
-        for some in spent.chunks(REPORTED_AT_ONCE) {
-            self.report(host, Report::SpentRemoved(some.to_vec()))?;
+            .partition(|leftover| self.state().is_spent(leftover));
+        for chunk in spent.chunks(REPORTED_AT_ONCE) {
+            self.report(host, Report::SpentRemoved(chunk.to_vec()))?;
         }
         for leftover in others {
             self.report(

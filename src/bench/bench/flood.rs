@@ -69,7 +69,7 @@ struct FloodMeasurement {
 
 /// Sends the forged requests and prints the result.
 pub(super) fn run(sources: u32) -> anyhow::Result<()> {
-    let before = memory("VmRSS:")?;
+    let memory_before = memory("VmRSS:")?;
     let mut flood = Flood {
         engine: Engine::new(Policy::default(), SECRET),
         frame: Vec::new(),
@@ -98,7 +98,7 @@ pub(super) fn run(sources: u32) -> anyhow::Result<()> {
         FloodMeasurement {
             forged_sources: sources,
             messages: outcome.messages,
-            peak_memory_mib: rounded(as_number(peak.saturating_sub(before)) / 1_024.0, 1),
+            peak_memory_mib: rounded(as_number(peak.saturating_sub(memory_before)) / 1_024.0, 1),
             attackers: ATTACKERS,
             attackers_found: outcome.found.len(),
             forged_blocked: outcome.forged_blocked.len(),

@@ -72,14 +72,14 @@ async fn measure(client: Client, load: Load) -> Result<(), Failure> {
             write_on(&client, number, started, load).await
         }));
     }
-    let mut seen = Seen::default();
+    let mut total = Seen::default();
     for connection in connections {
         let Seen { times, refused } =
             connection.await.context("wait for a connection's task")??;
-        seen.times.extend(times);
-        seen.refused += refused;
+        total.times.extend(times);
+        total.refused += refused;
     }
-    print(&role, load, seen);
+    print(&role, load, total);
     Ok(())
 }
 
@@ -112,8 +112,8 @@ struct LoadMeasurement<'a> {
     max_us: f64,
 }
 
-fn print(role: &str, load: Load, seen: Seen) {
-    let Seen { mut times, refused } = seen;
+fn print(role: &str, load: Load, total: Seen) {
+    let Seen { mut times, refused } = total;
     let requests = times.count();
     let per_second = u32::try_from(requests).map_or(0.0, f64::from) / load.span.as_secs_f64();
     measurement::print(
@@ -153,7 +153,7 @@ async fn write_on(
     let requests: Vec<String> = (0..ADDRESSES / load.events)
         .map(text)
         .collect::<Result<_, _>>()?;
-    let mut seen = Seen::default();
+    let mut result = Seen::default();
     for request in requests.iter().cycle() {
         let before = Instant::now();
         let status = connection.ask(request).await?;
@@ -162,16 +162,16 @@ async fn write_on(
             break;
         }
         match status {
-            201 if started <= after => seen.times.push(after - before),
+            201 if started <= after => result.times.push(after - before),
             201 => {}
-            503 => seen.refused += 1,
+            503 => result.refused += 1,
             status => bail!(
                 "the host answered {status} to {}",
                 request.lines().next().unwrap_or_default()
             ),
         }
     }
-    Ok(seen)
+    Ok(result)
 }
 
 /// The path and body of a connection's next request. Requests are built in advance, so that
@@ -230,8 +230,8 @@ fn note() -> String {
             block_count: 0,
         }))
     };
-    let without = codec::encode(&event("")).map_or(0, |payload| payload.len());
-    "n".repeat(EVENT.saturating_sub(without))
+    let bytes_without_note = codec::encode(&event("")).map_or(0, |payload| payload.len());
+    "n".repeat(EVENT.saturating_sub(bytes_without_note))
 }
 
 /// A connection that is kept alive.
@@ -270,9 +270,9 @@ impl Connection {
 
 /// The status of an answer, and the total length of its head and body; `None` while the head is
 /// incomplete.
-fn head(read: &[u8]) -> Option<(u16, usize)> {
-    let end = read.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
-    let head = std::str::from_utf8(read.get(..end)?).ok()?;
+fn head(bytes: &[u8]) -> Option<(u16, usize)> {
+    let end = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
+    let head = std::str::from_utf8(bytes.get(..end)?).ok()?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
     let fields = head.split("\r\n").filter_map(|line| line.split_once(':'));
     let mut lengths = fields.filter(|(name, _)| name.eq_ignore_ascii_case("content-length"));

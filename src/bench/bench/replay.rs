@@ -68,9 +68,9 @@ fn fold(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
 fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
     let mut model = Model::default();
     let mut log = Vec::new();
-    let mut made = 0;
+    let mut event_count = 0;
     let mut number = 0_u32;
-    while made < events {
+    while event_count < events {
         number += 1;
         let at = Timestamp::from_nanos(u64::from(number) * 1_000_000);
         let command = command(number, at);
@@ -80,7 +80,7 @@ fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
         };
         let envelope = command.envelope(decided, &model, at, &mut || Salt::new([0x5a; 16]));
         model.evolve(LogIndex::new(u64::from(number)), &envelope);
-        made += envelope.events.len();
+        event_count += envelope.events.len();
         log.push((envelope.encode()?, envelope.events.len()));
     }
     Ok(log)

@@ -23,7 +23,7 @@ use serde::Serialize;
 
 use super::rows::Rows;
 
-/// The host's own address.
+/// The host's ports on loopback: for peers, and for the console.
 const PEERS: u16 = 7_090;
 const CONSOLE: u16 = 7_091;
 /// Bytes per batch: enough that syncs take little of the time, and half of what the log allows.
@@ -82,8 +82,11 @@ pub(super) fn write_host(
         id: ClusterId::new([0x5e; 16]),
         hosts: vec![host],
     };
-    let made = provision::provision(&cluster, folder)?;
-    let configuration = &made.first().context("a cluster has a host")?.configuration;
+    let provisioned = provision::provision(&cluster, folder)?;
+    let configuration = &provisioned
+        .first()
+        .context("a cluster has a host")?
+        .configuration;
     let config = config::load(configuration)?;
     let incarnation = DataDirectory::open(&config.data).begin_incarnation(1)?;
     let mut nonce = 0;

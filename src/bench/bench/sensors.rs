@@ -68,9 +68,9 @@ impl Capture {
         })
     }
 
-    /// Passes every record to `see` and returns their number.
+    /// Passes every record to `on_frame` and returns their number.
     #[inline]
-    fn walk<'a>(&'a self, mut see: impl FnMut(&Frame<'a>)) -> u64 {
+    fn walk<'a>(&'a self, mut on_frame: impl FnMut(&Frame<'a>)) -> u64 {
         let mut rest = self.bytes.get(FILE_HEADER.len()..).unwrap_or_default();
         let mut count = 0;
         while let Some((header, after)) = rest.split_first_chunk::<16>() {
@@ -82,7 +82,7 @@ impl Capture {
             count += 1;
             let nanos = u64::from(seconds) * 1_000_000_000 + u64::from(fraction) * self.unit;
             let at = Timestamp::from_nanos(nanos);
-            see(&Frame {
+            on_frame(&Frame {
                 at,
                 link: self.link,
                 bytes,
@@ -146,7 +146,7 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
             .zip(&spent)
             .map(|(floor, spent)| floor / spent)
             .collect();
-        let middle = median(&spent).max(1e-9);
+        let median_seconds = median(&spent).max(1e-9);
         let rates = spent
             .iter()
             .map(|spent| rounded(messages / spent, 0))
@@ -156,9 +156,12 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
             name,
             StageMeasurement {
                 messages: rounded(messages, 0),
-                per_cpu_second: rounded(messages / middle, 0),
-                mb_per_cpu_second: rounded(as_number(capture.bytes.len() as u64) / middle / 1e6, 1),
-                ns_per_message: rounded(middle / messages * 1e9, 1),
+                per_cpu_second: rounded(messages / median_seconds, 0),
+                mb_per_cpu_second: rounded(
+                    as_number(capture.bytes.len() as u64) / median_seconds / 1e6,
+                    1,
+                ),
+                ns_per_message: rounded(median_seconds / messages * 1e9, 1),
                 ratio_to_hdr: rounded(median(&ratios), 3),
                 rounds: rates,
             },
@@ -222,7 +225,7 @@ fn decode_packets(capture: &Capture) -> u64 {
 
 /// Parses every message as SIP, including those lazily parsed fields that the rules use.
 fn parse_messages(capture: &Capture) -> u64 {
-    let mut read = 0;
+    let mut field_bytes = 0;
     capture.walk(|frame| {
         let Ok(message) = sip::parse(frame.bytes.get(HEADERS..).unwrap_or_default()) else {
             return;
@@ -239,9 +242,9 @@ fn parse_messages(capture: &Capture) -> u64 {
         let challenge = message
             .challenge()
             .map_or(0, |challenge| challenge.nonce.len());
-        read += (branch + user + nonce + challenge) as u64;
+        field_bytes += (branch + user + nonce + challenge) as u64;
     });
-    read
+    field_bytes
 }
 
 /// Runs the whole engine: packets, messages, transactions, proofs, rules and verdicts.

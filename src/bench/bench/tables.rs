@@ -66,10 +66,10 @@ fn by_name<S: Serializer>(tables: &[(&str, Fill)], out: S) -> Result<S::Ok, S::E
 
 /// Fills the tables and prints the memory.
 pub(super) fn run() -> anyhow::Result<()> {
-    let before = memory("VmRSS:")?;
+    let memory_before = memory("VmRSS:")?;
     let mut crowd = Crowd::new();
     crowd.come(1);
-    let memory = memory("VmHWM:")?.saturating_sub(before);
+    let memory = memory("VmHWM:")?.saturating_sub(memory_before);
     measurement::print_of(
         "sensors",
         "full-tables",
@@ -129,80 +129,80 @@ impl Crowd {
 
     /// Sends the traffic of a share of all sources, which do everything that the sensor remembers.
     /// What the sensor remembers only for seconds is sent last.
-    fn come(&mut self, share: u32) {
-        let many = |held: u32| (held + SURPLUS) / share;
-        for number in 0..many(8_192) {
+    fn come(&mut self, divisor: u32) {
+        let source_count = |capacity: u32| (capacity + SURPLUS) / divisor;
+        for number in 0..source_count(8_192) {
             self.guess_blindly(number);
         }
         self.pace = REPORT_INTERVAL / (2 * GUESSES + 2);
-        for number in 0..many(65_536) {
+        for number in 0..source_count(65_536) {
             self.guess_and_be_blocked(number);
         }
         self.pace = PACE;
-        for number in 0..many(65_536) {
+        for number in 0..source_count(65_536) {
             self.succeed(number);
         }
-        for number in 0..many(4_096) {
+        for number in 0..source_count(4_096) {
             self.guess_from_known_source(number);
         }
-        for number in 0..many(8_192) {
+        for number in 0..source_count(8_192) {
             self.ask_from_known_source(number);
         }
-        for number in 0..many(16_384) {
+        for number in 0..source_count(16_384) {
             self.ask_as_a_guest(number);
         }
-        for number in 0..many(8_192) {
+        for number in 0..source_count(8_192) {
             self.call_and_be_answered(number);
         }
-        for number in 0..many(32_768) {
+        for number in 0..source_count(32_768) {
             self.walk_prefixes(number);
         }
-        for number in 0..many(16_384) {
+        for number in 0..source_count(16_384) {
             self.harvest(number);
         }
-        for number in 0..many(16_384) {
+        for number in 0..source_count(16_384) {
             self.resolve(number);
         }
-        for number in 0..CHALLENGES / share {
+        for number in 0..CHALLENGES / divisor {
             self.be_challenged(number);
         }
-        for number in 0..many(32_768) {
+        for number in 0..source_count(32_768) {
             self.be_rejected_unseen(number);
         }
-        for number in 0..many(32_768) {
+        for number in 0..source_count(32_768) {
             self.sign_unheard(number);
         }
-        for number in 0..many(16_384) {
+        for number in 0..source_count(16_384) {
             self.hang_up(number);
         }
-        for number in 0..many(32_768) {
+        for number in 0..source_count(32_768) {
             self.connect_for_tls(number);
         }
-        for number in 0..many(32_768) {
+        for number in 0..source_count(32_768) {
             self.connect(number);
         }
-        for number in 0..many(16_384) {
+        for number in 0..source_count(16_384) {
             self.begin_over_tcp(number, true);
         }
-        for number in 0..many(4_096) {
+        for number in 0..source_count(4_096) {
             self.begin_over_tcp(number, false);
         }
-        for number in 0..many(1_024) {
+        for number in 0..source_count(1_024) {
             self.send_a_fragment(number);
         }
-        for number in 0..many(131_072) {
+        for number in 0..source_count(131_072) {
             self.sign_and_wait(number);
         }
-        for number in 0..many(4_096) {
+        for number in 0..source_count(4_096) {
             self.ask_for_many(number);
         }
-        for number in 0..many(16_384) {
+        for number in 0..source_count(16_384) {
             self.call_far(number);
         }
-        for number in 0..many(16_384) {
+        for number in 0..source_count(16_384) {
             self.call_and_wait(number);
         }
-        for number in 0..many(256) {
+        for number in 0..source_count(256) {
             self.start_together(number);
         }
     }
@@ -295,16 +295,16 @@ impl Crowd {
 
     /// A call without credentials that is accepted, and acknowledged with the tag from the answer.
     fn call_and_be_answered(&mut self, number: u32) {
-        let within = |text: String| text.replace(">\r\nCall-ID", ">;tag=taken\r\nCall-ID");
+        let with_to_tag = |text: String| text.replace(">\r\nCall-ID", ">;tag=taken\r\nCall-ID");
         let dialog = self.dialog(address(41, number), "INVITE", "1000");
         self.ask(&dialog, "");
-        let taken = within(message("SIP/2.0 200 OK", &dialog, ""));
-        self.datagram((PBX, SIP), (dialog.source, SIP), taken.as_bytes());
+        let answer = with_to_tag(message("SIP/2.0 200 OK", &dialog, ""));
+        self.datagram((PBX, SIP), (dialog.source, SIP), answer.as_bytes());
         let ack = Dialog {
             method: "ACK",
             ..dialog
         };
-        let text = within(message("ACK sip:1000@pbx.example.net SIP/2.0", &ack, ""));
+        let text = with_to_tag(message("ACK sip:1000@pbx.example.net SIP/2.0", &ack, ""));
         self.datagram((ack.source, SIP), (PBX, SIP), text.as_bytes());
     }
 
@@ -464,7 +464,7 @@ impl Crowd {
         }
     }
 
-    fn ask(&mut self, dialog: &Dialog<'_>, more: &str) {
+    fn ask(&mut self, dialog: &Dialog<'_>, extra_headers: &str) {
         let Dialog {
             source,
             method,
@@ -474,13 +474,13 @@ impl Crowd {
         let text = message(
             &format!("{method} sip:{user}@pbx.example.net SIP/2.0"),
             dialog,
-            more,
+            extra_headers,
         );
         self.datagram((*source, SIP), (PBX, SIP), text.as_bytes());
     }
 
-    fn answer(&mut self, dialog: &Dialog<'_>, status: &str, more: &str) {
-        let text = message(&format!("SIP/2.0 {status}"), dialog, more);
+    fn answer(&mut self, dialog: &Dialog<'_>, status: &str, extra_headers: &str) {
+        let text = message(&format!("SIP/2.0 {status}"), dialog, extra_headers);
         self.datagram((PBX, SIP), (dialog.source, SIP), text.as_bytes());
     }
 
@@ -524,9 +524,9 @@ impl Crowd {
         let length = u16::try_from(self.frame.len() - ETHERNET)
             .unwrap_or(u16::MAX)
             .to_be_bytes();
-        for (place, byte) in [(2, length[0]), (3, length[1]), (9, TCP)] {
-            if let Some(place) = self.frame.get_mut(ETHERNET + place) {
-                *place = byte;
+        for (offset, byte) in [(2, length[0]), (3, length[1]), (9, TCP)] {
+            if let Some(offset) = self.frame.get_mut(ETHERNET + offset) {
+                *offset = byte;
             }
         }
         self.show();
@@ -554,22 +554,22 @@ const SYN: u8 = 2;
 const ACK: u8 = 16;
 
 /// An address from a separate range.
-fn address(crowd: u8, number: u32) -> Ipv4Addr {
-    Ipv4Addr::from_bits((u32::from(crowd) << 24).wrapping_add(number))
+fn address(first_octet: u8, number: u32) -> Ipv4Addr {
+    Ipv4Addr::from_bits((u32::from(first_octet) << 24).wrapping_add(number))
 }
 
-fn message(first_line: &str, dialog: &Dialog<'_>, more: &str) -> String {
+fn message(first_line: &str, dialog: &Dialog<'_>, extra_headers: &str) -> String {
     let Dialog {
         source,
         method,
         user,
         number,
-        more: always,
+        more: dialog_headers,
     } = dialog;
     format!(
         "{first_line}\r\nVia: SIP/2.0/UDP {source}:5060;branch=z9hG4bK{number:x}\r\n\
          From: <sip:{user}@pbx.example.net>;tag={number:x}\r\nTo: <sip:{user}@pbx.example.net>\r\n\
-         Call-ID: {number:x}@{source}\r\nCSeq: 1 {method}\r\n{always}{more}Content-Length: 0\r\n\r\n"
+         Call-ID: {number:x}@{source}\r\nCSeq: 1 {method}\r\n{dialog_headers}{extra_headers}Content-Length: 0\r\n\r\n"
     )
 }
 

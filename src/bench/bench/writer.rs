@@ -115,23 +115,23 @@ fn print_contender(
     writer: Option<WriterMeasurement>,
 ) {
     let mut rates = Vec::new();
-    let mut middles = Vec::new();
-    let mut slowest = Vec::new();
+    let mut medians = Vec::new();
+    let mut p99s = Vec::new();
     for round in rounds
         .iter_mut()
         .filter_map(|round| round.get_mut(contender))
     {
         rates.push(round.per_second());
-        middles.push(round.times.permille(500).as_secs_f64());
-        slowest.push(round.times.permille(990).as_secs_f64());
+        medians.push(round.times.permille(500).as_secs_f64());
+        p99s.push(round.times.permille(990).as_secs_f64());
     }
     let time = |times: &[f64]| micros(Duration::from_secs_f64(median(times)));
     let measurement = ContenderMeasurement {
         writer,
         per_second: rounded(median(&rates), 0),
         rounds: rates.iter().map(|rate| rounded(*rate, 0)).collect(),
-        p50_us: time(&middles),
-        p99_us: time(&slowest),
+        p50_us: time(&medians),
+        p99_us: time(&p99s),
     };
     measurement::print(name, measurement);
 }
@@ -181,12 +181,12 @@ impl Contender for RawFile {
         let block = [0x5a; BLOCK];
         let started = Instant::now();
         while started.elapsed() < span {
-            let before = Instant::now();
+            let write_started = Instant::now();
             self.file
                 .write_all_at(&block, self.offset)
                 .context("write a block")?;
             self.file.sync_data().context("sync a block")?;
-            measured.times.push(before.elapsed());
+            measured.times.push(write_started.elapsed());
             self.offset = (self.offset + BLOCK as u64) % RAW_BYTES;
         }
         measured.spent += started.elapsed();
@@ -223,20 +223,20 @@ impl Producers {
 
 impl Contender for Producers {
     fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
-        let mut under_way = VecDeque::with_capacity(self.producers);
+        let mut in_flight = VecDeque::with_capacity(self.producers);
         let started = Instant::now();
         loop {
-            while under_way.len() < self.producers && started.elapsed() < span {
+            while in_flight.len() < self.producers && started.elapsed() < span {
                 self.submitted += 1;
-                under_way.push_back((self.submitted, Instant::now()));
+                in_flight.push_back((self.submitted, Instant::now()));
                 self.writer.submit(request(self.submitted));
             }
-            if under_way.is_empty() {
+            if in_flight.is_empty() {
                 break;
             }
             self.woken.recv().context("wait for the writer")?;
             let persisted = self.writer.persisted();
-            while let Some((_, since)) = under_way.pop_front_if(|(number, _)| *number <= persisted)
+            while let Some((_, since)) = in_flight.pop_front_if(|(number, _)| *number <= persisted)
             {
                 measured.times.push(since.elapsed());
             }

@@ -35,9 +35,9 @@ const WELL_KNOWN: [(&str, &str); 5] = [
 pub(super) fn give(hosts: &[Provisioned], folder: &Path) -> anyhow::Result<()> {
     let made_up = SENDERS
         .iter()
-        .flat_map(|first| MADE_UP.map(|(last, code)| (format!("{first}.{last}/32"), code)));
-    let all = made_up.chain(WELL_KNOWN.map(|(network, code)| (network.to_owned(), code)));
-    let networks = all
+        .flat_map(|prefix| MADE_UP.map(|(last, code)| (format!("{prefix}.{last}/32"), code)));
+    let entries = made_up.chain(WELL_KNOWN.map(|(network, code)| (network.to_owned(), code)));
+    let networks = entries
         .map(|(network, code)| Ok((network.parse::<IpNet>()?, code)))
         .collect::<anyhow::Result<Vec<_>>>()?;
     let path = folder.join("countries.mmdb");

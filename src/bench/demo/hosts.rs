@@ -79,8 +79,8 @@ impl<'a> Hosts<'a> {
     /// Kills a host. Its cable is pulled first, so that the others notice as little as after a
     /// power cut.
     pub(super) fn switch_off(&mut self, number: usize) -> anyhow::Result<()> {
-        let (wire, place) = self.topology.wire_of(number)?;
-        wire.unplug(place)?;
+        let (wire, namespace) = self.topology.wire_of(number)?;
+        wire.unplug(namespace)?;
         let host = self.hosts.get_mut(number).context("find the host")?;
         host.has_ended = true;
         host.process
@@ -92,8 +92,8 @@ impl<'a> Hosts<'a> {
 
     /// Starts a host that was switched off.
     pub(super) fn switch_on(&mut self, number: usize) -> anyhow::Result<()> {
-        let (wire, place) = self.topology.wire_of(number)?;
-        wire.plug(place)?;
+        let (wire, namespace) = self.topology.wire_of(number)?;
+        wire.plug(namespace)?;
         let host = self.hosts.get(number).context("find the host")?;
         let process = self.serve(number, &host.configuration, &host.log)?;
         let host = self.hosts.get_mut(number).context("find the host")?;
@@ -155,10 +155,10 @@ impl<'a> Hosts<'a> {
     }
 
     /// A command line for the first host, for the user to type.
-    pub(super) fn command_line(&self, words: &[&str]) -> String {
-        let command = self.palisade(0, words);
-        let words = std::iter::once(command.get_program()).chain(command.get_args());
-        words
+    pub(super) fn command_line(&self, arguments: &[&str]) -> String {
+        let command = self.palisade(0, arguments);
+        let arguments = std::iter::once(command.get_program()).chain(command.get_args());
+        arguments
             .map(|word| word.to_string_lossy().into_owned())
             .collect::<Vec<_>>()
             .join(" ")
@@ -174,9 +174,9 @@ impl<'a> Hosts<'a> {
 
     /// The state of the demo in one line.
     pub(super) fn progress(&self) -> String {
-        let asked = self.answering();
-        let Some(cluster) = self.cluster(asked) else {
-            return format!("host{} does not answer", asked + 1);
+        let host_index = self.answering();
+        let Some(cluster) = self.cluster(host_index) else {
+            return format!("host{} does not answer", host_index + 1);
         };
         let blocks: Vec<Block> = self.list(&["blocks", "--limit", &(MAX_SHOWN + 1).to_string()]);
         let list: Vec<String> = blocks
@@ -217,9 +217,9 @@ impl<'a> Hosts<'a> {
     }
 
     /// Runs a listing command on the first running host. The list is empty if there is no answer.
-    pub(super) fn list<T: DeserializeOwned>(&self, words: &[&str]) -> Vec<T> {
+    pub(super) fn list<T: DeserializeOwned>(&self, arguments: &[&str]) -> Vec<T> {
         let output = self
-            .palisade(self.answering(), words)
+            .palisade(self.answering(), arguments)
             .args(["--format", "jsonl"])
             .output();
         let lines = output.map(|output| output.stdout).unwrap_or_default();
@@ -229,9 +229,9 @@ impl<'a> Hosts<'a> {
             .collect()
     }
 
-    pub(super) fn palisade(&self, host: usize, words: &[&str]) -> Command {
+    pub(super) fn palisade(&self, host: usize, arguments: &[&str]) -> Command {
         let mut command = self.topology.command(host, &self.program);
-        command.args(words);
+        command.args(arguments);
         if let Some(host) = self.hosts.get(host) {
             command.arg("--config").arg(&host.configuration);
         }
@@ -393,7 +393,7 @@ fn kernel_lines(rules: &str) -> Vec<String> {
     for line in rules.lines().map(str::trim) {
         let mut words = line.split_whitespace();
         match (words.next(), words.next()) {
-            (Some("set" | "counter"), Some(named)) => name = named,
+            (Some("set" | "counter"), Some(new_name)) => name = new_name,
             (Some("packets"), Some("0")) => {}
             (Some("packets"), Some(_)) => lines.push(format!("{name}: dropped {line}")),
             // These sets hold addresses that are exempt from country blocks.

@@ -73,7 +73,7 @@ impl Outage {
                     format!("{host} is dead, and {server} with it"),
                 )
             }
-            Phase::Silent(before) if before < traffic.stats(&BANK).rings => (
+            Phase::Silent(rings_before) if rings_before < traffic.stats(&BANK).rings => (
                 Phase::Ringing,
                 format!(
                     "the phones of {customer} ring again, {} s after the death. {host} returns in {delay} s, or when you press Enter",
@@ -100,21 +100,22 @@ impl Outage {
 
 fn would_fail_over(hosts: &Hosts<'_>) -> bool {
     let answers: Vec<Readiness> = hosts.list(&["readiness"]);
-    let mut all = answers.iter().flat_map(|answer| &answer.hosts);
-    all.any(|host| host.name == BANK.host_name() && host.fail_over.contains(&BANK.server()))
+    let mut hosts_readiness = answers.iter().flat_map(|answer| &answer.hosts);
+    hosts_readiness
+        .any(|host| host.name == BANK.host_name() && host.fail_over.contains(&BANK.server()))
 }
 
 fn is_enter_pressed() -> bool {
     let input = std::io::stdin();
     // A job in the background would be stopped for reading its terminal.
-    let is_behind =
+    let is_in_background =
         rustix::termios::tcgetpgrp(&input).is_ok_and(|group| group != rustix::process::getpgrp());
-    let mut typed = [0; 256];
-    !is_behind
+    let mut buffer = [0; 256];
+    !is_in_background
         && poll(
             &mut [PollFd::new(&input, PollFlags::IN)],
             Some(&Timespec::default()),
         ) == Ok(1)
-        && rustix::io::read(&input, &mut typed).is_ok()
-        && typed.contains(&b'\n')
+        && rustix::io::read(&input, &mut buffer).is_ok()
+        && buffer.contains(&b'\n')
 }

@@ -45,7 +45,7 @@ impl<'a> EngineServices<'a> {
         };
         DemoNamespace::HOSTS
             .into_iter()
-            .try_for_each(|place| namespaces.add_bridge(place))?;
+            .try_for_each(|namespace| namespaces.add_bridge(namespace))?;
         Ok(Some(Self {
             topology,
             program: std::env::current_exe().context("find this program")?,
@@ -149,12 +149,13 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
         &format!("customer add {name}"),
         &["--display-name", display_name],
     )?;
-    let place = format!("--customer {name} --host {host} --network LAN --address {address}");
+    let placement_options =
+        format!("--customer {name} --host {host} --network LAN --address {address}");
     run(
         hosts,
         0,
         &format!(
-            "server add {server} {place} --template {template} --memory {memory} --grace 5 --copy-every off"
+            "server add {server} {placement_options} --template {template} --memory {memory} --grace 5 --copy-every off"
         ),
         &[],
     )?;
@@ -183,14 +184,22 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
 }
 
 /// Runs a command on a host. `line` is split at spaces, and `last` follows all options.
-fn run(hosts: &Hosts<'_>, host: usize, line: &str, last: &[&str]) -> anyhow::Result<()> {
+fn run(
+    hosts: &Hosts<'_>,
+    host: usize,
+    line: &str,
+    trailing_arguments: &[&str],
+) -> anyhow::Result<()> {
     let mut command = hosts.palisade(host, &line.split(' ').collect::<Vec<_>>());
-    let output = command.args(last).output().context("run a command")?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let output = command
+        .args(trailing_arguments)
+        .output()
+        .context("run a command")?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(
         output.status.success(),
         "`palisade {line}`: {}",
-        said.trim().trim_start_matches("palisade: ")
+        stderr.trim().trim_start_matches("palisade: ")
     );
     Ok(())
 }

@@ -57,7 +57,7 @@ impl Topology {
         let namespaces = Namespaces::create().context("make the demo's network namespaces")?;
         let hosts: Vec<NewHost> = (1..)
             .zip(DemoNamespace::HOSTS)
-            .map(|(number, place)| wire_host(number, place))
+            .map(|(number, namespace)| wire_host(number, namespace))
             .collect();
         let hosts = provision::provision(&new_cluster(hosts)?, &folder.join("cluster"))?;
         Ok(Self::Wire {
@@ -116,7 +116,9 @@ impl Topology {
     /// A command that runs in this host's network.
     pub(super) fn command(&self, host: usize, program: &Path) -> Command {
         match (self, DemoNamespace::HOSTS.get(host)) {
-            (Self::Wire { namespaces, .. }, Some(place)) => namespaces.run_in(*place, program),
+            (Self::Wire { namespaces, .. }, Some(namespace)) => {
+                namespaces.run_in(*namespace, program)
+            }
             (Self::Wire { .. } | Self::Loopback { .. }, _) => Command::new(program),
         }
     }
@@ -135,11 +137,11 @@ impl Topology {
     /// Starts a thread in this namespace.
     pub(super) fn spawn(
         &self,
-        place: DemoNamespace,
+        namespace: DemoNamespace,
         run: impl FnOnce() + Send + 'static,
     ) -> anyhow::Result<JoinHandle<()>> {
         let handle = match self {
-            Self::Wire { namespaces, .. } => Some(namespaces.handle(place)?),
+            Self::Wire { namespaces, .. } => Some(namespaces.handle(namespace)?),
             Self::Loopback { .. } => None,
         };
         let thread = move || match handle.map_or(Ok(()), |handle| handle.enter()) {
@@ -147,7 +149,7 @@ impl Topology {
             Err(error) => eprintln!("palisade: {:#}", anyhow::Error::from(error)),
         };
         Ok(std::thread::Builder::new()
-            .name(place.to_string())
+            .name(namespace.to_string())
             .spawn(thread)?)
     }
 
@@ -172,13 +174,19 @@ impl Topology {
     }
 
     /// Adds these addresses to a namespace.
-    pub(super) fn add_sources(&self, place: DemoNamespace, numbers: &[u8]) -> anyhow::Result<()> {
+    pub(super) fn add_sources(
+        &self,
+        namespace: DemoNamespace,
+        numbers: &[u8],
+    ) -> anyhow::Result<()> {
         match self {
             Self::Wire { namespaces, .. } => {
                 let addresses = numbers.iter().map(|number| self.source(*number));
-                let primary = place.ipv4().map(IpAddr::V4);
-                Ok(namespaces
-                    .add_addresses(place, addresses.filter(|address| Some(*address) != primary))?)
+                let primary = namespace.ipv4().map(IpAddr::V4);
+                Ok(namespaces.add_addresses(
+                    namespace,
+                    addresses.filter(|address| Some(*address) != primary),
+                )?)
             }
             Self::Loopback { .. } => Ok(()),
         }
@@ -248,8 +256,8 @@ fn new_cluster(hosts: Vec<NewHost>) -> anyhow::Result<NewCluster> {
     })
 }
 
-fn wire_host(number: u8, place: DemoNamespace) -> NewHost {
-    let address = place
+fn wire_host(number: u8, namespace: DemoNamespace) -> NewHost {
+    let address = namespace
         .ipv4()
         .map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V4);
     NewHost {
@@ -265,11 +273,16 @@ fn wire_host(number: u8, place: DemoNamespace) -> NewHost {
 
 fn loopback_host(number: u8, console: SocketAddr, recording: &Path) -> anyhow::Result<NewHost> {
     // Finds a free port by binding it briefly; the host binds it a moment later.
-    let free = || TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
+    let free_address =
+        || TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
     Ok(NewHost {
         name: format!("host{number}"),
-        address: free()?,
-        console: if number == 1 { console } else { free()? },
+        address: free_address()?,
+        console: if number == 1 {
+            console
+        } else {
+            free_address()?
+        },
         plain_console: true,
         devices: Vec::new(),
         playback: Some(recording.to_owned()),

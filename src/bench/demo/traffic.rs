@@ -52,8 +52,8 @@ impl Traffic {
         stop: &Stop,
     ) -> anyhow::Result<Self> {
         let mut threads = Vec::new();
-        for (host, place) in (1..=HOSTS).zip(DemoNamespace::HOSTS) {
-            threads.push(start_registrar(topology, host, place, stop)?);
+        for (host, namespace) in (1..=HOSTS).zip(DemoNamespace::HOSTS) {
+            threads.push(start_registrar(topology, host, namespace, stop)?);
         }
         let mut offices = BTreeMap::new();
         for customer in customers {
@@ -96,7 +96,7 @@ impl Traffic {
 fn start_registrar(
     topology: &Topology,
     host: u8,
-    place: DemoNamespace,
+    namespace: DemoNamespace,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
     let listen = topology.registrar(host);
@@ -108,7 +108,7 @@ fn start_registrar(
         unknown_user: UnknownUser::AsWrongPassword,
         ..RegistrarOptions::default()
     };
-    topology.spawn(place, move || {
+    topology.spawn(namespace, move || {
         match RegistrarServer::bind(&[listen], options, tap) {
             Ok(server) => report(server.run(&stop, |_| {})),
             Err(error) => report::<(), _>(Err(error)),
@@ -183,13 +183,13 @@ fn attack(
         requests: 200,
         give_up: Duration::from_secs(2),
     };
-    let words = Wordlist::Numbers {
+    let wordlist = Wordlist::Numbers {
         first: 1_000,
         digits: 4,
     };
     match number {
         66 | 67 => {
-            let manner = if number == 66 {
+            let tool = if number == 66 {
                 Tool::Svcrack
             } else {
                 Tool::Fpbx
@@ -199,8 +199,8 @@ fn attack(
                     attack,
                     target,
                     account: "100".to_owned(),
-                    wordlist: words,
-                    tool: manner,
+                    wordlist,
+                    tool,
                 },
                 stop,
             )

@@ -91,8 +91,8 @@ fn main() {
     let mut spent = Duration::ZERO;
     for second in 0..WARMING_SECONDS + MEASURED_SECONDS {
         let now = START.after(Duration::from_secs(second));
-        for (place, system) in (0..).zip(&mut systems) {
-            system.telephone(second + place, now);
+        for (phase_offset, system) in (0..).zip(&mut systems) {
+            system.telephone(second + phase_offset, now);
         }
         if second < WARMING_SECONDS && !second.is_multiple_of(60) {
             continue;

@@ -33,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let root = PathBuf::from(std::env::args().nth(1).ok_or("name a new folder")?);
     let count: u32 = std::env::args()
         .nth(2)
-        .map_or(Ok(1_000_000), |typed| typed.parse())?;
+        .map_or(Ok(1_000_000), |argument| argument.parse())?;
     std::fs::create_dir(&root)?;
     let mut capture = BufWriter::new(File::create(root.join("calls.pcap"))?);
     capture.write_all(

@@ -93,18 +93,19 @@ impl Ledger {
         for (id, head) in &audio.reports {
             let at = now.before(Duration::from_micros(audio.now.saturating_sub(head.at)));
             // RTCP uses the ports of its RTP stream, or the next higher ones.
-            let below = |end: SocketAddr| SocketAddr::new(end.ip(), end.port().wrapping_sub(1));
-            let ways = [
+            let rtp_address =
+                |end: SocketAddr| SocketAddr::new(end.ip(), end.port().wrapping_sub(1));
+            let stream_ids = [
                 *id,
                 StreamId {
-                    source: below(id.source),
-                    destination: below(id.destination),
+                    source: rtp_address(id.source),
+                    destination: rtp_address(id.destination),
                     ..*id
                 },
             ];
-            let leg_index = ways
+            let leg_index = stream_ids
                 .iter()
-                .find_map(|way| self.leg_index_of(ports, way, is_inbound, (at, at)));
+                .find_map(|stream_id| self.leg_index_of(ports, stream_id, is_inbound, (at, at)));
             let Some(leg) = leg_index.and_then(|leg_index| self.leg(leg_index, at)) else {
                 continue;
             };
@@ -212,11 +213,11 @@ impl Ledger {
 }
 
 /// Adds the time since the last reading to the timelines of a call.
-fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole: bool) {
+fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_complete_reading: bool) {
     let expected = Vec::from_iter(
         call.legs
             .iter()
-            .map(|leg| leg.expects(span, addresses, is_whole)),
+            .map(|leg| leg.expects(span, addresses, is_complete_reading)),
     );
     for (leg, (span, silence)) in call.legs.iter_mut().zip(&expected) {
         leg.leg_audio.end_arriving(*span, silence.clone());
@@ -236,7 +237,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
         .map(|(_, leg)| leg.is_anchored(addresses))
         .max();
     call.is_bypassed = is_anchored == Some(false);
-    if (call.is_bypassed || !is_whole)
+    if (call.is_bypassed || !is_complete_reading)
         && call
             .legs
             .iter()
@@ -256,11 +257,11 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
                 .iter()
                 .filter(|(other, ..)| *other != leg_index || talking.len() == 1)
         };
-        let is_owed = sources().any(|(other, speaks, _)| {
+        let expects_speech = sources().any(|(other, speaks, _)| {
             *speaks && (*other != leg_index || leg.leg_audio.leaving.packets == 0)
         });
         let silence = silence.map(|state| {
-            if state == AudioState::Missing && !is_owed {
+            if state == AudioState::Missing && !expects_speech {
                 AudioState::Quiet
             } else {
                 state
@@ -281,8 +282,8 @@ fn grown(
     before: ResourcePressure,
     after: ResourcePressure,
 ) -> ResourcePressure {
-    let add = |of: fn(&ResourcePressure) -> u64| {
-        of(&sum).saturating_add(of(&after).saturating_sub(of(&before)))
+    let add = |field: fn(&ResourcePressure) -> u64| {
+        field(&sum).saturating_add(field(&after).saturating_sub(field(&before)))
     };
     ResourcePressure {
         throttled: add(|pressure| pressure.throttled),
@@ -330,11 +331,7 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
 /// The /24 or /48 of an address. A carrier's addresses are mostly in one such network.
 const fn network_of(address: IpAddr) -> IpAddr {
     match address {
-        IpAddr::V4(other_address) => {
-            IpAddr::V4(Ipv4Addr::from_bits(other_address.to_bits() >> 8 << 8))
-        }
-        IpAddr::V6(other_address) => {
-            IpAddr::V6(Ipv6Addr::from_bits(other_address.to_bits() >> 80 << 80))
-        }
+        IpAddr::V4(address) => IpAddr::V4(Ipv4Addr::from_bits(address.to_bits() >> 8 << 8)),
+        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 80 << 80)),
     }
 }

@@ -83,7 +83,7 @@ impl BaselineLearner {
 
     /// The usual destinations, and those that were first called before this time.
     pub(super) fn called_before(&self, time: Timestamp) -> impl Iterator<Item = Toll> {
-        let lately = self
+        let recently_called = self
             .called
             .iter()
             .filter(move |(_, (first, _))| *first < time)
@@ -93,7 +93,7 @@ impl BaselineLearner {
             .usual
             .iter()
             .map(|usual| usual.toll)
-            .chain(lately);
+            .chain(recently_called);
         all.filter(|toll| !numbering::is_cheap(*toll))
     }
 
@@ -121,7 +121,7 @@ impl BaselineLearner {
     /// Compares the calls of the last day with the limits, and records them for the baseline if
     /// they are within.
     pub(super) fn weigh(&mut self, calls: &[Charge], now: Timestamp) -> Option<Excess> {
-        let all = load(calls.iter(), now);
+        let total_load = load(calls.iter(), now);
         let is_learning =
             self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING;
         let limit_of_all = |(base, peak): (u32, u32)| {
@@ -135,7 +135,7 @@ impl BaselineLearner {
             .into_iter()
             .zip(of_log(self.known.peak))
             .map(limit_of_all);
-        let is_too_much = all
+        let exceeds_total_limit = total_load
             .into_iter()
             .zip(limits)
             .any(|(load, limit)| limit <= load);
@@ -143,10 +143,10 @@ impl BaselineLearner {
         let excess = self
             .excess_of_new(&new, now)
             .map(|_| Excess::ToNewDestinations);
-        let excess = excess.or(is_too_much.then_some(Excess::InAll));
+        let excess = excess.or(exceeds_total_limit.then_some(Excess::InAll));
         if excess.is_none() {
-            for (peak, candidate) in self.peak.iter_mut().zip(all) {
-                *peak = candidate.max(*peak);
+            for (peak, amount) in self.peak.iter_mut().zip(total_load) {
+                *peak = amount.max(*peak);
             }
             for call in calls.iter().filter(|call| call.answered.is_some()) {
                 let times = self
@@ -183,7 +183,7 @@ impl BaselineLearner {
             return;
         }
         self.compared_at = now;
-        let before = of_log(self.known.peak);
+        let old_peak = of_log(self.known.peak);
         let is_due = now.since(self.known.at) >= RENEWAL;
         let is_usual = |toll: &Toll, (first, last): &(Timestamp, Timestamp)| {
             !self.is_new(*toll) || last.since(*first) >= APART
@@ -204,20 +204,20 @@ impl BaselineLearner {
         let has_grown = self
             .peak
             .into_iter()
-            .zip(before)
+            .zip(old_peak)
             .zip(LIMITS)
-            .any(|((candidate, before), base)| before + before / 4 + base / 2 < candidate);
-        let is_faded = is_due && (before != [0; 5] || !self.called.is_empty());
+            .any(|((amount, old_peak), base)| old_peak + old_peak / 4 + base / 2 < amount);
+        let is_faded = is_due && (old_peak != [0; 5] || !self.called.is_empty());
         if has_grown || is_faded || usual.keys().any(|toll| self.is_new(*toll)) {
-            let mut peak = before.map(|candidate| {
+            let mut peak = old_peak.map(|amount| {
                 if is_due {
-                    candidate - candidate.div_ceil(4)
+                    amount - amount.div_ceil(4)
                 } else {
-                    candidate
+                    amount
                 }
             });
-            for (peak, candidate) in peak.iter_mut().zip(std::mem::take(&mut self.peak)) {
-                *peak = candidate.max(*peak);
+            for (peak, amount) in peak.iter_mut().zip(std::mem::take(&mut self.peak)) {
+                *peak = amount.max(*peak);
             }
             let [calls, minutes, at_once, calls_a_day, minutes_a_day] = peak;
             let mut usual =
@@ -281,5 +281,5 @@ fn load<'a>(calls: impl Iterator<Item = &'a Charge>, now: Timestamp) -> Load {
         calls_a_day,
         seconds_a_day / 60,
     ]
-    .map(|candidate| u32::try_from(candidate).unwrap_or(u32::MAX))
+    .map(|amount| u32::try_from(amount).unwrap_or(u32::MAX))
 }

@@ -27,7 +27,7 @@ pub(super) fn wider_stop(
         .filter(|call| baseline.is_new(call.charge.toll));
     let (stopped, passing): (Vec<_>, Vec<_>) = new.partition(|call| closed.has(call.charge.toll));
     let mut stop = policy.stop.clone().unwrap_or_default();
-    let mut caught = stopped;
+    let mut calls_to_close = stopped;
     if let Some(span) =
         baseline.excess_of_new(&Vec::from_iter(passing.iter().map(|call| call.charge)), now)
     {
@@ -46,9 +46,9 @@ pub(super) fn wider_stop(
             earlier.filter(|toll| !is_of_burst(toll) && !stop.burst.contains(toll)),
         );
         stop.spared = Some(spared.into_iter().take(TollStop::MAX).collect());
-        caught.extend(burst);
+        calls_to_close.extend(burst);
     }
-    for call in caught {
+    for call in calls_to_close {
         if stop.burst.len() < TollStop::MAX && !stop.burst.contains(&call.charge.toll) {
             stop.burst.push(call.charge.toll);
         }
@@ -57,9 +57,9 @@ pub(super) fn wider_stop(
             .lead
             .as_ref()
             .filter(|lead| !stop.leads.contains(lead));
-        let longer = Vec::from_iter(stop.leads.iter().chain(lead).cloned());
-        if TrunkPrefixes::are_sound(&longer) {
-            stop.leads = longer;
+        let extended_leads = Vec::from_iter(stop.leads.iter().chain(lead).cloned());
+        if TrunkPrefixes::are_sound(&extended_leads) {
+            stop.leads = extended_leads;
         }
     }
     stop.burst.sort();
@@ -101,8 +101,8 @@ fn burst_among<'a>(calls: &[&'a TollCall], span: Duration, now: Timestamp) -> Ve
     };
     let began = repeated.and_then(|call| first_call(call));
     let is_of_thief = |call: &&TollCall| {
-        let is_from_there = call.origin.address.ip() == leading.origin.address.ip();
-        call.charge.toll == leading.charge.toll || (is_from_there && began <= first_call(call))
+        let has_same_origin = call.origin.address.ip() == leading.origin.address.ip();
+        call.charge.toll == leading.charge.toll || (has_same_origin && began <= first_call(call))
     };
     recent.iter().copied().filter(is_of_thief).collect()
 }

@@ -54,14 +54,14 @@ impl Reader {
             self.plan = None;
         }
         let home = policy.home.or(self.known.home).or(policy.cluster_home);
-        let made_of = &self.plan_inputs;
-        let is_same = made_of.home == home
-            && made_of.always == policy.always
-            && made_of.set_prefixes == policy.prefixes;
+        let inputs = &self.plan_inputs;
+        let is_same = inputs.home == home
+            && inputs.always == policy.always
+            && inputs.set_prefixes == policy.prefixes;
         if is_same && self.plan.is_some() {
             return;
         }
-        if made_of.home != home {
+        if inputs.home != home {
             self.guesses.clear();
             self.carriers.clear();
         }
@@ -172,9 +172,9 @@ impl Reader {
         if self.carriers.len() < MAX_CARRIERS {
             self.carriers.insert(carrier);
         }
-        let before = self.known.clone();
+        let known_before = self.known.clone();
         self.confirm(written, now);
-        if self.known != before {
+        if self.known != known_before {
             self.touch(now);
             self.plan = None;
             self.follow(policy, now);

@@ -38,12 +38,12 @@ struct Outcome {
     stops: usize,
 }
 
-/// A number below `most`, from a linear congruential generator.
-fn draw(state: &mut u64, most: u64) -> u64 {
+/// A number below `bound`, from a linear congruential generator.
+fn draw(state: &mut u64, bound: u64) -> u64 {
     *state = state
         .wrapping_mul(6_364_136_223_846_793_005)
         .wrapping_add(1_442_695_040_888_963_407);
-    (*state >> 33) % most
+    (*state >> 33) % bound
 }
 
 impl Office {
@@ -56,13 +56,14 @@ impl Office {
                 .filter_map(|entry| entry.split_once(':')),
         );
         let countries = Vec::from_iter(self.countries.split(' '));
-        let mut all = Vec::new();
+        let mut calls = Vec::new();
         for day in (0..30).filter(|day| day % 7 < 5) {
             for (usual, is_domestic) in [(self.domestic_a_day, true), (self.foreign_a_day, false)] {
                 for _ in 0..usual / 2 + draw(state, usual + 1) {
-                    let place = draw(state, countries.len() as u64)
+                    let country_index = draw(state, countries.len() as u64)
                         .min(draw(state, countries.len() as u64));
-                    let abroad = format!("{}{}", self.exit, starts[countries[place as usize]]);
+                    let abroad =
+                        format!("{}{}", self.exit, starts[countries[country_index as usize]]);
                     let start = if is_domestic { self.domestic } else { &abroad };
                     let began = day * DAY_SECONDS + draw(state, 9 * 3_600);
                     let seconds = if draw(state, 50) == 0 {
@@ -70,7 +71,7 @@ impl Office {
                     } else {
                         20 + draw(state, 400)
                     };
-                    all.push((
+                    calls.push((
                         began,
                         seconds,
                         format!("{start}{:04}", draw(state, 10_000)),
@@ -79,8 +80,8 @@ impl Office {
                 }
             }
         }
-        all.sort();
-        all
+        calls.sort();
+        calls
     }
 
     fn live_a_month(&self, seed: u64) -> (Outcome, System) {
@@ -241,13 +242,13 @@ fn a_month_of_honest_offices_stops_no_domestic_call() {
             "{}: {outcome:?}",
             office.domestic
         );
-        let most = if office.name == PLAIN.name {
+        let max_stopped = if office.name == PLAIN.name {
             0
         } else {
             outcome.foreign / 100
         };
         assert!(
-            outcome.foreign_stopped <= most,
+            outcome.foreign_stopped <= max_stopped,
             "{}: {outcome:?}",
             office.name
         );

@@ -44,13 +44,13 @@ impl TollFraudDetector {
             });
         }
         let reported = self.reported.as_ref()?;
-        let counts = |call: &&TollCall| {
+        let is_part_of_fraud = |call: &&TollCall| {
             let is_recent = reported.since <= call.charge.began || call.charge.ended.is_none();
             let is_new = self.baseline.is_new(call.charge.toll);
             self.is_to_end(call, policy)
                 || (is_recent && (reported.excess == Excess::InAll || is_new))
         };
-        let calls = Vec::from_iter(self.calls.values().filter(counts));
+        let calls = Vec::from_iter(self.calls.values().filter(is_part_of_fraud));
         let is_any_open = calls.iter().any(|call| call.charge.ended.is_none());
         let state = if is_stuck {
             "some are in progress, and could not be ended"
@@ -90,14 +90,14 @@ impl TollFraudDetector {
 }
 
 /// The distinct values, most frequent first.
-fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
+fn ranked<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
     let mut counts = BTreeMap::<T, usize>::new();
-    for one in all {
-        *counts.entry(one).or_default() += 1;
+    for value in values {
+        *counts.entry(value).or_default() += 1;
     }
     let mut counts = Vec::from_iter(counts);
     counts.sort_by_key(|(_, count)| Reverse(*count));
-    counts.into_iter().map(|(one, _)| one).collect()
+    counts.into_iter().map(|(value, _)| value).collect()
 }
 
 /// The note about these calls. It has no dialled number, since it is stored in the log.

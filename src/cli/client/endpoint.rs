@@ -91,11 +91,14 @@ impl Endpoint {
     }
 
     /// Connects to the first address that answers.
-    pub(super) async fn open(&self, from: Option<IpAddr>) -> Result<Box<dyn Stream>, ClientError> {
-        let mut opened = self.open_at(self.address, from).await;
+    pub(super) async fn open(
+        &self,
+        local_address: Option<IpAddr>,
+    ) -> Result<Box<dyn Stream>, ClientError> {
+        let mut opened = self.open_at(self.address, local_address).await;
         for address in &self.others {
             if matches!(opened, Err(ClientError::Connect { .. })) {
-                opened = self.open_at(*address, from).await;
+                opened = self.open_at(*address, local_address).await;
             }
         }
         for _ in 0..RENEWAL_ATTEMPTS {
@@ -108,7 +111,7 @@ impl Endpoint {
                 tls,
                 ..self.clone()
             }
-            .open_at(self.address, from)
+            .open_at(self.address, local_address)
             .await;
         }
         opened
@@ -117,9 +120,9 @@ impl Endpoint {
     async fn open_at(
         &self,
         address: SocketAddr,
-        from: Option<IpAddr>,
+        local_address: Option<IpAddr>,
     ) -> Result<Box<dyn Stream>, ClientError> {
-        let opened = timeout(CONNECT_TIME, self.connect(address, from)).await;
+        let opened = timeout(CONNECT_TIME, self.connect(address, local_address)).await;
         opened
             .unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()))
             .map_err(
@@ -137,15 +140,15 @@ impl Endpoint {
     async fn connect(
         &self,
         address: SocketAddr,
-        from: Option<IpAddr>,
+        local_address: Option<IpAddr>,
     ) -> io::Result<Box<dyn Stream>> {
         let socket = if address.is_ipv4() {
             TcpSocket::new_v4()
         } else {
             TcpSocket::new_v6()
         }?;
-        if let Some(from) = from {
-            socket.bind(SocketAddr::new(from, 0))?;
+        if let Some(local_address) = local_address {
+            socket.bind(SocketAddr::new(local_address, 0))?;
         }
         let tcp = socket.connect(address).await?;
         tcp.set_nodelay(true)?;
@@ -176,14 +179,16 @@ impl Url {
                 "the server's address takes no user and no password; use --token-file".to_owned(),
             );
         }
-        let shown = text.escape_debug();
+        let escaped_text = text.escape_debug();
         let url = Self::split(text).ok_or_else(|| {
-            format!("'{shown}' is not the address of a console, such as https://10.0.0.1:8443")
+            format!(
+                "'{escaped_text}' is not the address of a console, such as https://10.0.0.1:8443"
+            )
         })?;
         let name = url.name.to_str().into_owned();
         if url.is_plain && name != "localhost" && !name.parse().is_ok_and(is_loopback) {
             return Err(format!(
-                "'{shown}' would send the token unencrypted; use https://{}",
+                "'{escaped_text}' would send the token unencrypted; use https://{}",
                 url.authority
             ));
         }

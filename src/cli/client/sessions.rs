@@ -63,10 +63,10 @@ impl Client {
         path: &str,
         mut parts: mpsc::Receiver<io::Result<Vec<u8>>>,
     ) -> Result<Answer, ClientError> {
-        let agreed = Arc::new(Notify::new());
-        let notify = Arc::clone(&agreed);
+        let continue_received = Arc::new(Notify::new());
+        let notify = Arc::clone(&continue_received);
         let frames = stream::once(async move {
-            drop(tokio::time::timeout(CONTINUE_TIMEOUT, agreed.notified()).await);
+            drop(tokio::time::timeout(CONTINUE_TIMEOUT, continue_received.notified()).await);
             stream::poll_fn(move |context| parts.poll_recv(context))
         });
         let frames = frames

@@ -76,7 +76,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             result
                 .problem
                 .as_ref()
-                .is_none_or(|why| why.code != ProblemCode::Fenced)
+                .is_none_or(|problem| problem.code != ProblemCode::Fenced)
         }) {
             break;
         }
@@ -166,11 +166,11 @@ fn confirm() -> Result<(), Failure> {
         ));
     }
     eprint!("Are the other hosts off? [y/N] ");
-    let mut typed = String::new();
+    let mut answer = String::new();
     std::io::stdin()
-        .read_line(&mut typed)
+        .read_line(&mut answer)
         .map_err(anyhow::Error::from)?;
-    let is_yes = matches!(typed.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    let is_yes = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
     is_yes
         .then_some(())
         .ok_or_else(|| Failure::Refused("nothing was started".to_owned()))

@@ -56,14 +56,14 @@ fn list(host: &Host) -> Result<(), Failure> {
         }
         return Ok(());
     }
-    for (place, authority) in authorities.iter().enumerate() {
-        let part = if place + 1 == authorities.len() {
+    for (index, authority) in authorities.iter().enumerate() {
+        let role = if index + 1 == authorities.len() {
             "signs"
         } else {
             "to be retired"
         };
         println!(
-            "{authority}  {part:<13}  certificates: {}",
+            "{authority}  {role:<13}  certificates: {}",
             names(&cluster, Some(authority))
         );
     }

@@ -424,19 +424,19 @@ fn set_mode(
 }
 
 /// The id of the host with this id or name.
-fn host_id(host: &Host, named: &str) -> Result<String, Failure> {
-    if named.parse::<u64>().is_ok() {
-        return Ok(named.to_owned());
+fn host_id(host: &Host, id_or_name: &str) -> Result<String, Failure> {
+    if id_or_name.parse::<u64>().is_ok() {
+        return Ok(id_or_name.to_owned());
     }
     let cluster: Cluster = requests::get(host, "/cluster")?;
     cluster
         .hosts
         .into_iter()
-        .find(|row| row.name == named)
+        .find(|row| row.name == id_or_name)
         .map(|row| row.id)
         .ok_or_else(|| {
             Failure::Usage(format!(
-                "'{named}' is not the id or name of a host; `palisade cluster status` lists them"
+                "'{id_or_name}' is not the id or name of a host; `palisade cluster status` lists them"
             ))
         })
 }

@@ -51,9 +51,8 @@ pub enum Command {
     },
 }
 
-fn parse_ip_address(typed: &str) -> Result<IpAddr, &'static str> {
-    typed
-        .trim()
+fn parse_ip_address(text: &str) -> Result<IpAddr, &'static str> {
+    text.trim()
         .parse()
         .map_err(|_| "write an address without a prefix, such as 10.1.0.5 or 2001:db8::5")
 }
@@ -114,19 +113,20 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 
 /// The addresses that `one` has and `other` lacks, as pairs of interface name and IP address.
 fn addresses_only_in_first(one: &Server, other: &Server) -> Vec<(String, String)> {
-    let has = |address: &str| {
+    let other_has = |address: &str| {
         other
             .nics
             .iter()
             .flat_map(|nic| &nic.addresses)
             .any(|server_address| server_address.address == address)
     };
-    let all = one.nics.iter().flat_map(|nic| {
+    let addresses = one.nics.iter().flat_map(|nic| {
         nic.addresses
             .iter()
             .map(move |address| (nic, &address.address))
     });
-    all.filter(|(_, address)| !has(address))
+    addresses
+        .filter(|(_, address)| !other_has(address))
         .map(|(nic, address)| (plain(&nic.name), plain(address)))
         .collect()
 }

@@ -82,15 +82,17 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
         host,
         &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])),
     )?;
-    let mut new = select_servers(listed, &arguments.servers)?;
-    new.retain(|held| is_new_server(held) || held.has_old_volume || held.new_copies > 0);
-    if new.is_empty() {
+    let mut new_holdings = select_servers(listed, &arguments.servers)?;
+    new_holdings.retain(|holding| {
+        is_new_server(holding) || holding.has_old_volume || holding.new_copies > 0
+    });
+    if new_holdings.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
     }
     let mut left_out = Vec::new();
     let mut started = Vec::new();
-    for held in &new {
-        let adopted = arguments.form_for(held).and_then(|form| {
+    for holding in &new_holdings {
+        let adopted = arguments.form_for(holding).and_then(|form| {
             let form = PostHolding {
                 host: Some(pool.host.id.clone()),
                 ..form
@@ -99,7 +101,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
                 send::<HoldingAdopted>(
                     host,
                     "POST",
-                    &format!("{path}/{}", escaped(&held.id)),
+                    &format!("{path}/{}", escaped(&holding.id)),
                     &form,
                 )
             })
@@ -107,39 +109,39 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
         match adopted {
             Ok(adopted) => {
                 output::push("adopted", &adopted);
-                println!("{}", format_adopted(&adopted, held));
+                println!("{}", format_adopted(&adopted, holding));
                 super::archives::print_dropped(&adopted.dropped);
                 if adopted.server {
-                    started.push(held);
+                    started.push(holding);
                 }
             }
-            Err(Failure::Refused(why) | Failure::Usage(why)) => {
+            Err(Failure::Refused(reason) | Failure::Usage(reason)) => {
                 println!(
                     "{} ({}) is left out: {}",
-                    plain(&held.name),
-                    short_id(&held.id),
-                    plain(&why)
+                    plain(&holding.name),
+                    short_id(&holding.id),
+                    plain(&reason)
                 );
                 output::push(
                     "left_out",
                     &LeftOut {
-                        id: &held.id,
-                        name: &held.name,
-                        detail: &why,
+                        id: &holding.id,
+                        name: &holding.name,
+                        detail: &reason,
                     },
                 );
-                left_out.push(held);
+                left_out.push(holding);
             }
             Err(failure) => return Err(failure),
         }
     }
-    let settle = |held: &&Holding| {
-        display::wait_until_settled(host, &held.id).map(|server| {
+    let settle = |holding: &&Holding| {
+        display::wait_until_settled(host, &holding.id).map(|server| {
             println!("{}", display::format_location(&server));
             super::forwards::print_lost(server.lost.as_ref());
         })
     };
-    let mut failures = Vec::from_iter(started.iter().filter_map(|held| settle(held).err()));
+    let mut failures = Vec::from_iter(started.iter().filter_map(|holding| settle(holding).err()));
     if !left_out.is_empty() {
         for command in &missing_networks(&left_out) {
             println!("{command}");
@@ -208,32 +210,33 @@ fn adopt_pool(
 }
 
 /// The servers that `--servers` names, or else all.
-fn select_servers(all: Vec<Holding>, typed: &[String]) -> Result<Vec<Holding>, Failure> {
-    let ids = typed
+fn select_servers(holdings: Vec<Holding>, selectors: &[String]) -> Result<Vec<Holding>, Failure> {
+    let ids = selectors
         .iter()
-        .map(|typed| id_of(&all, typed))
+        .map(|selectors| id_of(&holdings, selectors))
         .collect::<Result<Vec<_>, _>>()?;
-    Ok(all
+    Ok(holdings
         .into_iter()
-        .filter(|held| ids.is_empty() || ids.contains(&held.id))
+        .filter(|holding| ids.is_empty() || ids.contains(&holding.id))
         .collect())
 }
 
-fn id_of(all: &[Holding], typed: &str) -> Result<String, Failure> {
-    let has_name = all.iter().any(|held| held.name == typed);
-    let is_meant = |held: &&Holding| {
+fn id_of(holdings: &[Holding], name_or_id: &str) -> Result<String, Failure> {
+    let has_name = holdings.iter().any(|holding| holding.name == name_or_id);
+    let is_meant = |holding: &&Holding| {
         if has_name {
-            held.name == typed
+            holding.name == name_or_id
         } else {
-            held.id.starts_with(typed)
+            holding.id.starts_with(name_or_id)
         }
     };
-    if let [found] = Vec::from_iter(all.iter().filter(is_meant)).as_slice() {
+    if let [found] = Vec::from_iter(holdings.iter().filter(is_meant)).as_slice() {
         return Ok(found.id.clone());
     }
     let names = Vec::from_iter(
-        all.iter()
-            .map(|held| format!("{} ({})", plain(&held.name), short_id(&held.id))),
+        holdings
+            .iter()
+            .map(|holding| format!("{} ({})", plain(&holding.name), short_id(&holding.id))),
     );
     let names = if names.is_empty() {
         "none".to_owned()
@@ -242,18 +245,18 @@ fn id_of(all: &[Holding], typed: &str) -> Result<String, Failure> {
     };
     Err(Failure::Refused(format!(
         "'{}' names no single server of this pool; it has {names}",
-        plain(typed)
+        plain(name_or_id)
     )))
 }
 
-const fn is_new_server(held: &Holding) -> bool {
-    held.has_volume && !held.known
+const fn is_new_server(holding: &Holding) -> bool {
+    holding.has_volume && !holding.known
 }
 
 impl Adopt {
     /// Builds the request that adopts a server. On a terminal, it prompts for the settings that
     /// neither the pool nor the options supply.
-    fn form_for(&self, held: &Holding) -> Result<PostHolding, Failure> {
+    fn form_for(&self, holding: &Holding) -> Result<PostHolding, Failure> {
         let mut form = PostHolding {
             host: None,
             name: self.new_name.clone(),
@@ -261,21 +264,21 @@ impl Adopt {
             isolated: self.isolated,
             start: !self.no_start,
             keep_settings: self.keep_settings,
-            memory_bytes: if !held.described || !self.servers.is_empty() {
+            memory_bytes: if !holding.described || !self.servers.is_empty() {
                 self.memory
             } else {
                 None
             },
         };
-        if held.described || self.network.is_some() || self.isolated {
+        if holding.described || self.network.is_some() || self.isolated {
             return Ok(form);
         }
         if !std::io::stdin().is_terminal() {
             let advice = format!(
                 "the pool does not describe it; add `--servers {} --as NAME --memory SIZE`, and `--network NAME` or `--isolated`",
-                short_id(&held.id)
+                short_id(&holding.id)
             );
-            return if is_new_server(held) {
+            return if is_new_server(holding) {
                 Err(Failure::Refused(advice))
             } else {
                 Ok(form)
@@ -283,22 +286,22 @@ impl Adopt {
         }
         eprintln!(
             "The pool does not describe {} ({}).",
-            plain(&held.name),
-            short_id(&held.id)
+            plain(&holding.name),
+            short_id(&holding.id)
         );
         if self.new_name.is_none() {
-            form.name = Some(question("Its name", Some(&held.name), |name| {
+            form.name = Some(question("Its name", Some(&holding.name), |name| {
                 Ok(name.to_owned())
             })?);
         }
         if self.memory.is_none() {
             form.memory_bytes = Some(question(
                 "Its memory",
-                Some(&format_bytes(held.memory_bytes)),
+                Some(&format_bytes(holding.memory_bytes)),
                 parse_size,
             )?);
         }
-        if is_new_server(held) {
+        if is_new_server(holding) {
             match question(&format!("Its network, or {NO_NETWORK}"), None, |name| {
                 Ok(named(name)?)
             })? {
@@ -312,31 +315,31 @@ impl Adopt {
 
 fn question<T>(
     text: &str,
-    usual: Option<&str>,
+    default_answer: Option<&str>,
     parse: impl Fn(&str) -> Result<T, String>,
 ) -> Result<T, Failure> {
     for _ in 0..MAX_TRIES {
         eprint!(
             "{text}{}: ",
-            usual
-                .map(|usual| format!(" [{}]", plain(usual)))
+            default_answer
+                .map(|default_answer| format!(" [{}]", plain(default_answer)))
                 .unwrap_or_default()
         );
-        let mut typed = String::new();
+        let mut line = String::new();
         if std::io::stdin()
-            .read_line(&mut typed)
+            .read_line(&mut line)
             .map_err(anyhow::Error::from)?
             == 0
         {
             break;
         }
-        let answer = Some(typed.trim())
-            .filter(|typed| !typed.is_empty())
-            .or(usual)
+        let answer = Some(line.trim())
+            .filter(|line| !line.is_empty())
+            .or(default_answer)
             .unwrap_or_default();
         match parse(answer) {
             Ok(value) => return Ok(value),
-            Err(why) => eprintln!("'{}': {why}", plain(answer)),
+            Err(reason) => eprintln!("'{}': {reason}", plain(answer)),
         }
     }
     Err(Failure::Refused(
@@ -344,7 +347,7 @@ fn question<T>(
     ))
 }
 
-fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
+fn format_adopted(adopted: &HoldingAdopted, holding: &Holding) -> String {
     let dataset = plain(adopted.dataset.as_deref().unwrap_or_default());
     let parts = [
         adopted.server.then(|| "the server".to_owned()),
@@ -359,7 +362,7 @@ fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
             )
         }),
     ];
-    let restore = if adopted.server || held.known {
+    let restore = if adopted.server || holding.known {
         None
     } else {
         adopted.newest_backup.as_ref()
@@ -382,7 +385,7 @@ fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
 fn missing_networks(servers: &[&Holding]) -> BTreeSet<String> {
     let networks = servers
         .iter()
-        .flat_map(|held| &held.networks)
+        .flat_map(|holding| &holding.networks)
         .filter(|network| !network.exists);
     let command = networks.filter_map(|network| {
         let [name, range, gateway] =
@@ -400,12 +403,12 @@ mod tests {
 
     #[test]
     fn a_server_is_chosen_by_its_name_or_else_by_its_id() {
-        let held = |(id, name): (&str, &str)| Holding {
+        let holding = |(id, name): (&str, &str)| Holding {
             id: id.to_owned(),
             name: name.to_owned(),
             ..Holding::default()
         };
-        let all = Vec::from([("ab01", "pbx1"), ("ab02", "pbx1"), ("cd03", "ab")].map(held));
+        let all = Vec::from([("ab01", "pbx1"), ("ab02", "pbx1"), ("cd03", "ab")].map(holding));
         let choose = |typed: &str| {
             select_servers(all.clone(), &[typed.to_owned()]).map(|found| found[0].id.clone())
         };

@@ -203,9 +203,9 @@ struct TemporaryFile {
 }
 
 impl TemporaryFile {
-    fn beside(typed: &Path) -> io::Result<Self> {
-        refuse_copied_link(typed)?;
-        let destination = fs::canonicalize(typed).or_else(|_| std::path::absolute(typed))?;
+    fn beside(target: &Path) -> io::Result<Self> {
+        refuse_copied_link(target)?;
+        let destination = fs::canonicalize(target).or_else(|_| std::path::absolute(target))?;
         let path =
             destination.with_file_name(format!(".palisade-export-{}.part", std::process::id()));
         let file = File::options()
@@ -263,9 +263,9 @@ impl ExportTarget {
 
     /// Opens standard output, a named pipe or a device; `None` for a regular file.
     fn stream(&self) -> Result<Option<File>, Failure> {
-        let usage = |why: &str| {
+        let usage = |reason: &str| {
             Err(Failure::Usage(format!(
-                "{why}; name a file, such as --out pbx1.tar.zst"
+                "{reason}; name a file, such as --out pbx1.tar.zst"
             )))
         };
         let opened = match fs::metadata(&self.out) {
@@ -275,10 +275,10 @@ impl ExportTarget {
             _ if self.out == STANDARD_STREAM => {
                 io::stdout().as_fd().try_clone_to_owned().map(File::from)
             }
-            Ok(found) if found.is_dir() => {
+            Ok(metadata) if metadata.is_dir() => {
                 return usage(&format!("'{}' is a folder", plain(&self.out)));
             }
-            Ok(found) if !found.is_file() => File::options().write(true).open(&self.out),
+            Ok(metadata) if !metadata.is_file() => File::options().write(true).open(&self.out),
             Ok(_) | Err(_) => return Ok(None),
         };
         match opened.map_err(|error| self.unwritable(&error))? {
@@ -353,7 +353,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     let host = &arguments.host;
     let name = arguments.name.as_deref().unwrap_or_default();
     let file = arguments.file.as_deref().unwrap_or_default();
-    let first = match (&arguments.from_ssh, arguments.update) {
+    let first_pass = match (&arguments.from_ssh, arguments.update) {
         (Some(old), true) => return update_over_ssh(arguments, name, old),
         (None, true) => {
             let moved: MovedIn = send_file(host, "PUT", &passes::url_of_passes(name), file)?;
@@ -377,7 +377,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     let Some(FirstPass {
         started,
         serves_sip,
-    }) = first
+    }) = first_pass
     else {
         return Ok(());
     };

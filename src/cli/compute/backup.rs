@@ -255,13 +255,13 @@ impl Backup {
 
     /// Resolves the argument to a backup's id. For a server's name, `note` is called with a text
     /// that says which backup was chosen.
-    fn find(&self, is_for_restore: bool, note: fn(String)) -> Result<String, Failure> {
+    fn find(&self, is_for_restore: bool, print_note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
-        let of_server: Vec<Point> =
+        let server_backups: Vec<Point> =
             all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
-        let newest = of_server.first();
+        let newest = server_backups.first();
         if let Some(newest) = newest {
-            if of_server
+            if server_backups
                 .iter()
                 .any(|other| other.original_server_id != newest.original_server_id)
             {
@@ -269,18 +269,18 @@ impl Backup {
                     "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --servers {backup}`"
                 )));
             }
-            note(format!(
+            print_note(format!(
                 "the newest backup of {backup} is {}, of {}",
                 short_id(&newest.id),
                 format_time(&newest.taken_at)
             ));
             if is_for_restore && has_check_state(newest, &CheckState::Failed) {
-                let passed = of_server
+                let passed = server_backups
                     .iter()
                     .find(|other| has_check_state(other, &CheckState::Passed));
                 let other = passed
                     .map(|passed| format!("; the newest that passed is {}", short_id(&passed.id)));
-                note(format!(
+                print_note(format!(
                     "it has failed its restore test{}",
                     other.unwrap_or_default()
                 ));

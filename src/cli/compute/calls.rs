@@ -239,7 +239,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 
 pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failure> {
     let (_, (_, system)) = scope;
-    let last = match options.format {
+    let last_page = match options.format {
         ListFormat::Text if system.is_none() => print_table(&table_with_systems(), scope, options)?,
         ListFormat::Text => print_table(&CALL_TABLE, scope, options)?,
         ListFormat::Json | ListFormat::Jsonl => {
@@ -258,10 +258,10 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
             })?
         }
     };
-    if last.more {
+    if last_page.more {
         eprintln!("there are older calls; --limit shows more");
     }
-    print_gaps(&last.gaps);
+    print_gaps(&last_page.gaps);
     Ok(())
 }
 
@@ -270,15 +270,15 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
 fn each_page(
     scope: Scope<'_>,
     options: &ListOptions,
-    mut take: impl FnMut(&[Received<CallRecord>]),
+    mut on_page: impl FnMut(&[Received<CallRecord>]),
 ) -> Result<CallList, Failure> {
     let (host, system) = scope;
-    let usual_limit = if options.format == ListFormat::Text {
+    let default_limit = if options.format == ListFormat::Text {
         50
     } else {
         10_000
     };
-    let mut left = options.limit.unwrap_or(usual_limit) as usize;
+    let mut remaining = options.limit.unwrap_or(default_limit) as usize;
     let since = options.since.map(when::exact);
     let until = options.until.map(when::exact);
     let mut before = None;
@@ -292,14 +292,14 @@ fn each_page(
             ("since", since.as_deref()),
             ("until", until.as_deref()),
             ("before", before.as_deref()),
-            ("limit", Some(&PER_PAGE.min(left).to_string())),
+            ("limit", Some(&PER_PAGE.min(remaining).to_string())),
         ]);
         let WithItems::<CallRecord, CallList> { items, rest } =
             get(host, &format!("/calls?{query}"))?;
-        take(&items);
-        left = left.saturating_sub(items.len());
+        on_page(&items);
+        remaining = remaining.saturating_sub(items.len());
         before = items.last().map(|call| call.id.clone());
-        if items.is_empty() || !rest.more || left == 0 {
+        if items.is_empty() || !rest.more || remaining == 0 {
             return Ok(rest);
         }
     }
@@ -311,11 +311,11 @@ fn print_table<const N: usize>(
     options: &ListOptions,
 ) -> Result<CallList, Failure> {
     let mut printer = table.printer();
-    let last = each_page(scope, options, |calls| {
+    let last_page = each_page(scope, options, |calls| {
         calls.iter().for_each(|call| printer.add((table.row)(call)))
     })?;
     printer.finish();
-    Ok(last)
+    Ok(last_page)
 }
 
 fn table_with_systems() -> Table<CallRecord, 11> {
@@ -380,13 +380,13 @@ fn keep(
         summary_days: *summary_days,
         size_bytes: *size,
     };
-    let kept: Received<CallSettings> = if form == PatchCallSettings::default() {
+    let settings: Received<CallSettings> = if form == PatchCallSettings::default() {
         get(host, &path)
     } else {
         send(host, "PATCH", &path, &form)
     }?;
     if *format == Format::Json {
-        output::document(&kept);
+        output::document(&settings);
         return Ok(());
     }
     let days = |days: u16| {
@@ -398,13 +398,13 @@ fn keep(
     };
     println!(
         "summaries  {}\nmessages   {}",
-        days(kept.summary_days),
-        days(kept.message_days)
+        days(settings.summary_days),
+        days(settings.message_days)
     );
-    if kept.size_bytes.is_some() {
+    if settings.size_bytes.is_some() {
         println!(
             "size       {} on each host",
-            format_optional_bytes(kept.size_bytes)
+            format_optional_bytes(settings.size_bytes)
         );
     }
     Ok(())
@@ -426,14 +426,14 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
         host,
         ..
     } = arguments;
-    let owner = customer
+    let customer_path = customer
         .as_ref()
         .map(|name| resource_path("partitions", name));
-    let of_customer = owner
+    let of_customer = customer_path
         .as_ref()
-        .map(|owner| toll_fraud_settings_of(owner, arguments))
+        .map(|customer_path| toll_fraud_settings_of(customer_path, arguments))
         .transpose()?;
-    let path = format!("{}/home", owner.as_deref().unwrap_or("/calls"));
+    let path = format!("{}/home", customer_path.as_deref().unwrap_or("/calls"));
     let home: Home = match home_country {
         Some(country) => send(
             host,
@@ -452,12 +452,12 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
         });
         return Ok(());
     }
-    if let Some(chosen) = of_customer {
-        let mode = chosen
+    if let Some(settings) = of_customer {
+        let mode = settings
             .mode
             .as_ref()
             .map_or("that of the cluster", |mode| mode.as_str());
-        let countries = Some(chosen.always_call.join(", ")).filter(|all| !all.is_empty());
+        let countries = Some(settings.always_call.join(", ")).filter(|all| !all.is_empty());
         println!("mode         {}", plain(mode));
         println!("always call  {}", plain(&or_dash(countries)));
     }
@@ -466,7 +466,7 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
 }
 
 fn toll_fraud_settings_of(
-    owner: &str,
+    customer_path: &str,
     Fraud {
         mode,
         always_call,
@@ -474,7 +474,7 @@ fn toll_fraud_settings_of(
         ..
     }: &Fraud,
 ) -> Result<Received<TollSettings>, Failure> {
-    let path = format!("{owner}/tolls");
+    let path = format!("{customer_path}/tolls");
     if mode.is_none() && always_call.is_none() {
         return get(host, &path);
     }
@@ -490,7 +490,7 @@ fn toll_fraud_settings_of(
 
 fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
-    let stopped = get::<Server>(host, &format!("{path}?usage=false"))?
+    let stopped_destinations = get::<Server>(host, &format!("{path}?usage=false"))?
         .toll_fraud
         .stopped;
     crate::requests::send_empty::<serde::de::IgnoredAny>(
@@ -499,12 +499,16 @@ fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
         &format!("{path}/allow-calls"),
     )?;
     super::display::wait_until_changes_applied(host, name)?;
-    let usual = if stopped.is_empty() {
+    let usual_clause = if stopped_destinations.is_empty() {
         String::new()
     } else {
-        format!(", and {} is usual for it", stopped.join(", "))
+        format!(", and {} is usual for it", stopped_destinations.join(", "))
     };
-    println!("{} may make all calls again{}", plain(name), plain(&usual));
+    println!(
+        "{} may make all calls again{}",
+        plain(name),
+        plain(&usual_clause)
+    );
     Ok(())
 }
 
@@ -564,10 +568,9 @@ pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
 }
 
 /// The members of a list such as `FR,AT`.
-pub(super) fn members(typed: &str) -> Vec<String> {
-    typed
-        .split([',', ' '])
-        .filter(|one| !one.is_empty())
+pub(super) fn members(list: &str) -> Vec<String> {
+    list.split([',', ' '])
+        .filter(|member| !member.is_empty())
         .map(str::to_owned)
         .collect()
 }

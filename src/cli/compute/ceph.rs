@@ -87,13 +87,13 @@ pub fn findings(config: &Config) -> Vec<Finding> {
         };
         let request = EngineRequest::Shared(SharedRequest::Examine(pool.clone()));
         match block_on(async { anyhow::Ok(client.execute(request).await) }) {
-            Ok(Ok(EngineResponse::Advice(all))) if all.is_empty() => {
+            Ok(Ok(EngineResponse::Advice(advice))) if advice.is_empty() => {
                 vec![finding(
                     Health::Good,
                     "the key can write and fence, and Ceph notices a dead disk quickly",
                 )]
             }
-            Ok(Ok(EngineResponse::Advice(all))) => all
+            Ok(Ok(EngineResponse::Advice(advice))) => advice
                 .iter()
                 .map(|prerequisite| finding(Health::Limited, &prerequisite.to_string()))
                 .collect(),

@@ -169,20 +169,20 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             host,
         } => {
             let path = resource_path("partitions", customer) + "/certificate-names";
-            if let Some(typed) = set {
-                let names = typed
+            if let Some(new_names) = set {
+                let names = new_names
                     .iter()
                     .filter(|name| !name.is_empty())
                     .cloned()
                     .collect();
                 submit(host, "PUT", &path, &PutCertificateNames { names })?;
             }
-            let given: Received<CertificateNames> = get(host, &path)?;
-            output::merge(&given);
-            let names = if given.names.is_empty() {
+            let allowed: Received<CertificateNames> = get(host, &path)?;
+            output::merge(&allowed);
+            let names = if allowed.names.is_empty() {
                 "no name".to_owned()
             } else {
-                plain(&given.names.join(", "))
+                plain(&allowed.names.join(", "))
             };
             println!("{customer} may get certificates for {names}");
         }
@@ -224,19 +224,19 @@ fn acme(
             },
         )?;
     }
-    let shown: Received<Acme> = get(host, "/acme")?;
-    output::merge(&shown);
-    let Some(directory) = &shown.directory else {
+    let settings: Received<Acme> = get(host, "/acme")?;
+    output::merge(&settings);
+    let Some(directory) = &settings.directory else {
         println!("the cluster has no authority; name one with --directory and --email");
         return Ok(());
     };
-    let hook = shown
+    let hook = settings
         .dns_hook
         .as_ref()
         .map(|hook| format!("the hook {} for DNS, and where that fails ", plain(hook)));
     print_name_value_rows(&[
         ("directory", plain(directory)),
-        ("email", text_or_empty(shown.email.as_ref())),
+        ("email", text_or_empty(settings.email.as_ref())),
         ("challenge", hook.unwrap_or_default() + "HTTP on port 80"),
     ]);
     Ok(())
@@ -265,12 +265,14 @@ fn follow(
     let [until, next] = [&certificate.expires_at, &certificate.next_order_at]
         .map(|at| or_dash(at.as_ref().map(format_time)));
     let server = text_or_empty(certificate.server.as_ref());
-    let what = format!("a certificate for {name}, valid until {until}");
+    let description = format!("a certificate for {name}, valid until {until}");
     let sentence = match &certificate.state {
-        State::Issued => format!("the console has {what}"),
-        State::InUse => format!("{server} shows {what}"),
+        State::Issued => format!("the console has {description}"),
+        State::InUse => format!("{server} shows {description}"),
         State::Installed => {
-            format!("{server} has {what}, in /etc/palisade/tls; no service was seen to use it")
+            format!(
+                "{server} has {description}, in /etc/palisade/tls; no service was seen to use it"
+            )
         }
         State::Waiting => format!("{server} gets its certificate once it runs"),
         State::Failed | State::Expired => {

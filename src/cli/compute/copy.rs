@@ -64,8 +64,8 @@ struct ServerPath<'a> {
 
 impl<'a> ServerPath<'a> {
     /// Parses `NAME:/PATH`. A local file with such a name must be written `./NAME:/PATH`.
-    fn parse(typed: &'a str) -> Option<Self> {
-        let (server, path) = typed.split_once(':')?;
+    fn parse(argument: &'a str) -> Option<Self> {
+        let (server, path) = argument.split_once(':')?;
         (!server.is_empty() && !server.contains('/') && path.starts_with('/'))
             .then_some(Self { server, path })
     }
@@ -159,11 +159,11 @@ fn unreadable(source: &str, error: &io::Error) -> Failure {
 }
 
 fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Failure> {
-    let found = (source != STANDARD_STREAM)
+    let real_path = (source != STANDARD_STREAM)
         .then(|| fs::canonicalize(source))
         .transpose();
-    let found = found.map_err(|error| unreadable(source, &error))?;
-    let mut typed = PathBuf::from(source);
+    let real_path = real_path.map_err(|error| unreadable(source, &error))?;
+    let mut named_path = PathBuf::from(source);
     let mut url = target.url(source);
     let folder = Path::new(target.path);
     // As with `cp`, `conf/.` means the contents: they arrive as the target itself, in its parent.
@@ -179,16 +179,20 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
             ..*target
         }
         .url(source);
-        typed = folder.to_owned();
+        named_path = folder.to_owned();
     }
     url.push_str("&list_replaced=true");
-    let total = found
+    let total_bytes = real_path
         .as_ref()
-        .and_then(|found| found.metadata().ok())
+        .and_then(|real_path| real_path.metadata().ok())
         .filter(fs::Metadata::is_file)
         .map(|file| file.len());
-    let sending = send_stream(host, "PUT", &url, source, move |out| match &found {
-        Some(found) => pack(found, &typed, ProgressWriter::new(out, "copying", total)),
+    let sending = send_stream(host, "PUT", &url, source, move |out| match &real_path {
+        Some(real_path) => pack(
+            real_path,
+            &named_path,
+            ProgressWriter::new(out, "copying", total_bytes),
+        ),
         None => io::copy(&mut io::stdin(), out).map(drop),
     });
     // Ctrl-C also ends the program that feeds standard input. If this process outlived the signal,
@@ -221,11 +225,11 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
 ) -> Result<T, Failure> {
     let client = host.client()?;
     let (sender, parts) = mpsc::channel(2);
-    let (failure, mut read_error) = tokio::sync::oneshot::channel();
+    let (error_sender, mut read_error) = tokio::sync::oneshot::channel();
     thread::spawn(move || {
         let mut out = BufWriter::with_capacity(PART_BYTES, UploadWriter(sender.clone()));
         if let Err(error) = write(&mut out).and_then(|()| out.flush()) {
-            drop(failure.send(error));
+            drop(error_sender.send(error));
             drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
         }
     });
@@ -243,19 +247,19 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
 }
 
 /// Writes an archive whose one top entry has the name that was typed. Links inside stay links.
-fn pack(found: &Path, typed: &Path, out: impl Write) -> io::Result<()> {
+fn pack(real_path: &Path, named_path: &Path, out: impl Write) -> io::Result<()> {
     let name = Path::new(
-        typed
+        named_path
             .file_name()
-            .or(found.file_name())
+            .or(real_path.file_name())
             .unwrap_or("root".as_ref()),
     );
     let mut archive = tar::Builder::new(out);
     archive.follow_symlinks(false);
     archive.sparse(false);
-    match fs::metadata(found)? {
-        kind if kind.is_dir() => archive.append_dir_all(name, found)?,
-        kind if kind.is_file() => archive.append_path_with_name(found, name)?,
+    match fs::metadata(real_path)? {
+        kind if kind.is_dir() => archive.append_dir_all(name, real_path)?,
+        kind if kind.is_file() => archive.append_path_with_name(real_path, name)?,
         _ => {
             return Err(io::Error::other(
                 "it is no file and no folder; give its data as - on standard input",
@@ -285,26 +289,26 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
     let staging =
         Staging::beside(Path::new(destination), Path::new(guest_path)).map_err(unwritable)?;
     let (reader, mut writer) = io::pipe().map_err(unwritable)?;
-    let (fetched, unpacked) = thread::scope(|scope| {
+    let (fetch_result, unpack_result) = thread::scope(|scope| {
         let unpacking = scope.spawn(|| staging.unpack(reader));
-        let fetched = fetch(&mut ProgressWriter::new(&mut writer, "copying", None));
+        let fetch_result = fetch(&mut ProgressWriter::new(&mut writer, "copying", None));
         // If unpacking has failed first, report its error, since it also ended the download.
         let has_failed_first = writer.write(&[0]).is_err();
         drop(writer);
-        let unpacked = unpacking
+        let unpack_result = unpacking
             .join()
             .unwrap_or_else(|_| Err(io::ErrorKind::Other.into()));
         (
-            if has_failed_first && unpacked.is_err() {
+            if has_failed_first && unpack_result.is_err() {
                 Ok(())
             } else {
-                fetched
+                fetch_result
             },
-            unpacked,
+            unpack_result,
         )
     });
-    fetched?;
-    Ok(unpacked
+    fetch_result?;
+    Ok(unpack_result
         .and_then(|()| staging.commit())
         .map_err(unwritable)?)
 }

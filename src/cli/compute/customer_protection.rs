@@ -255,18 +255,18 @@ impl CustomerClient<'_> {
     }
 
     pub fn countries(self, Countries { allow, deny, off }: &Countries) -> Result<(), Failure> {
-        let wanted = [
+        let choices = [
             (CountryPolicy::Allow, allow.clone()),
             (CountryPolicy::Deny, deny.clone()),
             (CountryPolicy::Off, off.then(Vec::new)),
         ];
-        let given = |(policy, countries): (_, Option<_>)| {
+        let form_if_chosen = |(policy, countries): (_, Option<_>)| {
             Some(PutCustomerCountries {
                 policy,
                 countries: countries?,
             })
         };
-        if let Some(form) = wanted.into_iter().find_map(given) {
+        if let Some(form) = choices.into_iter().find_map(form_if_chosen) {
             submit(self.host, "PUT", &self.path("countries"), &form)?;
         }
         let CustomerCountries {
@@ -294,15 +294,15 @@ impl CustomerClient<'_> {
     /// Prints what now applies to the address, since the provider's lists may decide otherwise. A
     /// failure to read that is ignored.
     fn say_what_applies(self, address: IpAddr) {
-        let ruled = get::<CustomerAddress>(self.host, &self.path(&format!("ip/{address}")));
-        let sentence = ruled.map_or_else(
+        let verdict = get::<CustomerAddress>(self.host, &self.path(&format!("ip/{address}")));
+        let sentence = verdict.map_or_else(
             |_| format!("{address} is changed for {}.", self.name),
-            |ruled| plain(&ruled.sentence),
+            |verdict| plain(&verdict.sentence),
         );
         println!("{sentence}");
     }
 }
 
-fn texts(all: &[impl ToString]) -> Vec<String> {
-    all.iter().map(ToString::to_string).collect()
+fn texts(items: &[impl ToString]) -> Vec<String> {
+    items.iter().map(ToString::to_string).collect()
 }

@@ -261,73 +261,81 @@ fn waiting_path(name: &str, verb: &str) -> String {
     )
 }
 
-fn require_settled(changed: &CustomerChanged, wanted: &str) -> Result<(), Failure> {
+fn require_settled(changed: &CustomerChanged, wanted_state: &str) -> Result<(), Failure> {
     if changed.pending.is_empty() {
         return Ok(());
     }
     Err(anyhow::anyhow!(
-        "not {wanted}: {}; `palisade server show` says why",
+        "not {wanted_state}: {}; `palisade server show` says why",
         plain(&changed.pending.join(", "))
     )
     .into())
 }
 
 /// Removes a customer. One that is not empty needs confirmation on a terminal, or `is_sure`.
-pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result<(), Failure> {
+pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
-    let shown = match get::<CustomerQuotas>(host, &path) {
-        Err(refusal @ Failure::Refused(_)) if is_purged => {
+    let customer = match get::<CustomerQuotas>(host, &path) {
+        Err(refusal @ Failure::Refused(_)) if should_purge => {
             return deleted::purge_customer(host, name, is_sure, refusal);
         }
-        shown if is_purged => Some(shown?),
-        shown => shown.ok(),
+        customer if should_purge => Some(customer?),
+        customer => customer.ok(),
     };
-    let lines = shown
+    let lines = customer
         .as_ref()
-        .and_then(|shown| shown.contents.as_ref())
+        .and_then(|customer| customer.contents.as_ref())
         .map(contents_text)
         .unwrap_or_default();
-    let stored = shown.map_or(name.to_owned(), |shown| shown.name);
-    let is_contents = !lines.is_empty() && stored != projections::decide::SYSTEM;
-    let is_agreed = is_sure || std::io::stdin().is_terminal();
-    if is_contents {
+    let stored_name = customer.map_or(name.to_owned(), |customer| customer.name);
+    let has_contents = !lines.is_empty() && stored_name != projections::decide::SYSTEM;
+    let can_confirm = is_sure || std::io::stdin().is_terminal();
+    if has_contents {
         eprintln!(
-            "With {stored} all this goes{}:",
-            if is_purged { ", for good" } else { "" }
+            "With {stored_name} all this goes{}:",
+            if should_purge { ", for good" } else { "" }
         );
         for line in lines.iter() {
             eprintln!("  {line}");
         }
     }
-    if is_contents && !is_agreed {
+    if has_contents && !can_confirm {
         eprintln!("To remove it without a question, add --yes.");
     }
-    let is_plain = if is_contents { !is_agreed } else { !is_purged };
-    if is_plain {
+    let is_plain_delete = if has_contents {
+        !can_confirm
+    } else {
+        !should_purge
+    };
+    if is_plain_delete {
         send_empty::<Written>(host, "DELETE", &path)?;
         println!("removed customer {name}");
         return Ok(());
     }
-    let (rest, option) = if is_purged {
+    let (undo_note, purge_parameter) = if should_purge {
         ("", "&purge=true")
     } else {
         (" You can undo this for seven days.", "")
     };
-    deleted::confirm(&format!("Its usage stays.{rest}"), &stored, is_sure)?;
+    deleted::confirm(
+        &format!("Its usage stays.{undo_note}"),
+        &stored_name,
+        is_sure,
+    )?;
     let changed: CustomerChanged = send_empty(
         host,
         "DELETE",
-        &format!("{path}?contents=true{option}&wait={WAIT_SECONDS}"),
+        &format!("{path}?contents=true{purge_parameter}&wait={WAIT_SECONDS}"),
     )?;
     if changed.state != CustomerState::Removed {
         return Err(anyhow::anyhow!(
-            "{stored} is still being removed; `palisade customer show {stored}` lists what is left"
+            "{stored_name} is still being removed; `palisade customer show {stored_name}` lists what is left"
         )
         .into());
     }
-    println!("removed customer {stored}");
-    if !is_purged {
-        eprintln!("`palisade customer undelete {stored}` brings it back for seven days");
+    println!("removed customer {stored_name}");
+    if !should_purge {
+        eprintln!("`palisade customer undelete {stored_name}` brings it back for seven days");
     }
     Ok(())
 }
@@ -343,10 +351,10 @@ pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
         roles,
         tokens,
     } = contents;
-    let line = |(what, names): (&str, &Vec<String>)| {
-        (!names.is_empty()).then(|| format!("{what}: {}", plain(&names.join(", "))))
+    let line = |(kind, names): (&str, &Vec<String>)| {
+        (!names.is_empty()).then(|| format!("{kind}: {}", plain(&names.join(", "))))
     };
-    let named = [
+    let names_by_kind = [
         ("servers", servers),
         ("jobs", jobs),
         ("networks", networks),
@@ -361,5 +369,9 @@ pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
             "snapshots and backups",
         )
     });
-    named.into_iter().filter_map(line).chain(copies).collect()
+    names_by_kind
+        .into_iter()
+        .filter_map(line)
+        .chain(copies)
+        .collect()
 }

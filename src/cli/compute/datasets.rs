@@ -255,11 +255,11 @@ impl Keys {
     fn read(&self) -> Result<(Option<String>, Option<Variables>), Failure> {
         let mut variables = self.env_file.as_deref().map(env_file::read).transpose()?;
         let in_file = variables.as_mut().and_then(env_file::take_password);
-        let typed = self
+        let from_stdin = self
             .password_stdin
             .then(|| secret::read("repository's password", None))
             .transpose()?;
-        Ok((typed.or(in_file), variables))
+        Ok((from_stdin.or(in_file), variables))
     }
 }
 
@@ -356,15 +356,15 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
                 );
             }
         })?;
-        if let found @ 1.. = count_backups(host, name)? {
+        if let backup_count @ 1.. = count_backups(host, name)? {
             println!(
                 "the repository has {}; `palisade backup list --dataset {name}` shows each",
-                counted(found, "backup", "backups")
+                counted(backup_count, "backup", "backups")
             );
         }
     }
-    let all: Vec<Dataset> = get_items(host, "/datasets")?;
-    let repository = all
+    let datasets: Vec<Dataset> = get_items(host, "/datasets")?;
+    let repository = datasets
         .into_iter()
         .find(|dataset| dataset.name == *name)
         .and_then(|dataset| dataset.repository);
@@ -411,8 +411,8 @@ fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
         .task
         .iter()
         .try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
-    let all: Vec<Dataset> = get_items(host, "/datasets")?;
-    if let Some(damage) = all
+    let datasets: Vec<Dataset> = get_items(host, "/datasets")?;
+    if let Some(damage) = datasets
         .into_iter()
         .find(|dataset| dataset.name == *name)
         .and_then(|dataset| dataset.repository?.damage)
@@ -428,8 +428,8 @@ fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 }
 
 fn count_backups(host: &Host, name: &str) -> Result<u64, Failure> {
-    let all: Vec<Dataset> = get_items(host, "/datasets")?;
-    Ok(all
+    let datasets: Vec<Dataset> = get_items(host, "/datasets")?;
+    Ok(datasets
         .iter()
         .filter(|dataset| dataset.name == name)
         .map(|dataset| dataset.backups as u64)
@@ -437,13 +437,13 @@ fn count_backups(host: &Host, name: &str) -> Result<u64, Failure> {
 }
 
 fn list(host: &Host, format: Format) -> Result<(), Failure> {
-    let all: Vec<Received<Dataset>> = get_items(host, "/datasets")?;
-    if format == Format::Json || all.iter().all(|dataset| dataset.repository.is_none()) {
-        TABLE.print(&all, format);
+    let datasets: Vec<Received<Dataset>> = get_items(host, "/datasets")?;
+    if format == Format::Json || datasets.iter().all(|dataset| dataset.repository.is_none()) {
+        TABLE.print(&datasets, format);
         return Ok(());
     }
-    REPOSITORY_TABLE.print(&all, format);
-    for dataset in all.iter() {
+    REPOSITORY_TABLE.print(&datasets, format);
+    for dataset in datasets.iter() {
         print_problem(dataset);
     }
     Ok(())

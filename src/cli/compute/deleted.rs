@@ -61,11 +61,12 @@ const CUSTOMER_TABLE: Table<RemovedCustomer, 5> = Table {
 };
 
 pub(super) fn list_servers(List { format, host }: &List) -> Result<(), Failure> {
-    all_pages(host, "/deleted-vps", "").map(|all| SERVER_TABLE.print(&all, *format))
+    all_pages(host, "/deleted-vps", "").map(|servers| SERVER_TABLE.print(&servers, *format))
 }
 
 pub(super) fn list_customers(List { format, host }: &List) -> Result<(), Failure> {
-    all_pages(host, "/removed-partitions", "").map(|all| CUSTOMER_TABLE.print(&all, *format))
+    all_pages(host, "/removed-partitions", "")
+        .map(|customers| CUSTOMER_TABLE.print(&customers, *format))
 }
 
 /// Asks the user at a terminal to confirm by typing `name`.
@@ -74,12 +75,12 @@ pub(super) fn confirm(warning: &str, name: &str, is_sure: bool) -> Result<(), Fa
         return Ok(());
     }
     eprint!("{warning} Type its name to go on: ");
-    let mut typed = String::new();
+    let mut answer = String::new();
     std::io::stdin()
-        .read_line(&mut typed)
+        .read_line(&mut answer)
         .map_err(anyhow::Error::from)?;
     let refusal = || Failure::Refused(format!("that is not {name}, so nothing was deleted"));
-    (typed.trim() == name).then_some(()).ok_or_else(refusal)
+    (answer.trim() == name).then_some(()).ok_or_else(refusal)
 }
 
 pub(super) fn delete_server(
@@ -88,27 +89,29 @@ pub(super) fn delete_server(
         wait,
     }: &ServerWaitArguments,
     is_sure: bool,
-    is_purged: bool,
+    should_purge: bool,
 ) -> Result<(), Failure> {
     let mut path = resource_path("vps", name);
-    if is_purged || (!is_sure && std::io::stdin().is_terminal()) {
+    if should_purge || (!is_sure && std::io::stdin().is_terminal()) {
         let server = match get::<Server>(host, &format!("{path}?usage=false")) {
-            Err(refusal @ Failure::Refused(_)) if is_purged => {
+            Err(refusal @ Failure::Refused(_)) if should_purge => {
                 return purge_server(host, name, is_sure, refusal);
             }
             found => found?,
         };
-        let known = plain(&server.name);
-        let warning = match is_purged {
+        let stored_name = plain(&server.name);
+        let warning = match should_purge {
             true => {
                 format!(
-                    "This erases {known} with all its data, snapshots and recovery points, for good."
+                    "This erases {stored_name} with all its data, snapshots and recovery points, for good."
                 )
             }
-            false => format!("This stops and deletes {known}. You can undo that for seven days."),
+            false => {
+                format!("This stops and deletes {stored_name}. You can undo that for seven days.")
+            }
         };
-        confirm(&warning, &known, is_sure)?;
-        path += if is_purged { "?purge=true" } else { "" };
+        confirm(&warning, &stored_name, is_sure)?;
+        path += if should_purge { "?purge=true" } else { "" };
     }
     let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &path)?)? else {
         return Ok(());
@@ -127,7 +130,7 @@ pub(super) fn delete_server(
                 format_time(until)
             )
         }
-        None if is_purged => {}
+        None if should_purge => {}
         None => eprintln!("none of its data could be kept, so this cannot be undone"),
     }
     Ok(())
@@ -137,15 +140,20 @@ pub(super) fn delete_server(
 /// either.
 fn purge_server(
     host: &Host,
-    typed: &str,
+    name_or_id: &str,
     is_sure: bool,
     no_live_one: Failure,
 ) -> Result<(), Failure> {
-    let all: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
-    let by_id = || all.iter().find(|server| server.id.starts_with(typed));
+    let deleted_servers: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
+    let by_id = || {
+        deleted_servers
+            .iter()
+            .find(|server| server.id.starts_with(name_or_id))
+    };
     let name = plain(
-        &all.iter()
-            .find(|server| server.name == typed)
+        &deleted_servers
+            .iter()
+            .find(|server| server.name == name_or_id)
             .or_else(by_id)
             .ok_or(no_live_one)?
             .name,
@@ -155,17 +163,19 @@ fn purge_server(
         &name,
         is_sure,
     )?;
-    send_empty::<Written>(host, "DELETE", &resource_path("deleted-vps", typed))?;
+    send_empty::<Written>(host, "DELETE", &resource_path("deleted-vps", name_or_id))?;
     println!("erased the data of the deleted server {name}");
     Ok(())
 }
 
 pub(super) fn undelete_server(
     target: &ServerWaitArguments,
-    new: Option<&String>,
+    new_name: Option<&String>,
 ) -> Result<(), Failure> {
     let NameArguments { name, host } = &target.server;
-    let form = PostUndelete { name: new.cloned() };
+    let form = PostUndelete {
+        name: new_name.cloned(),
+    };
     let path = format!("{}/undelete", resource_path("deleted-vps", name));
     let Some(task) = target
         .wait
@@ -184,16 +194,16 @@ pub(super) fn undelete_server(
 /// either.
 pub(super) fn purge_customer(
     host: &Host,
-    typed: &str,
+    name_or_id: &str,
     is_sure: bool,
     no_live_one: Failure,
 ) -> Result<(), Failure> {
-    let all: Vec<RemovedCustomer> = all_pages(host, "/removed-partitions", "")?;
-    let found = all
+    let removed_customers: Vec<RemovedCustomer> = all_pages(host, "/removed-partitions", "")?;
+    let removed = removed_customers
         .iter()
-        .find(|customer| customer.name == typed || customer.id == typed)
+        .find(|customer| customer.name == name_or_id || customer.id == name_or_id)
         .ok_or(no_live_one)?;
-    let name = plain(&found.name);
+    let name = plain(&removed.name);
     confirm(
         &format!("This erases the data and the backups of the removed customer {name}, for good."),
         &name,
@@ -202,20 +212,31 @@ pub(super) fn purge_customer(
     send_empty::<Written>(
         host,
         "DELETE",
-        &resource_path("removed-partitions", &found.id),
+        &resource_path("removed-partitions", &removed.id),
     )?;
     println!("erased the data of the removed customer {name}");
     Ok(())
 }
 
-pub fn undelete_customer(host: &Host, name: &str, new: Option<&String>) -> Result<(), Failure> {
+pub fn undelete_customer(
+    host: &Host,
+    name: &str,
+    new_name: Option<&String>,
+) -> Result<(), Failure> {
     let path = format!(
         "{}/undelete?wait={WAIT_SECONDS}",
         resource_path("removed-partitions", name)
     );
-    let back: CustomerUndeleted = send(host, "POST", &path, &PostUndelete { name: new.cloned() })?;
-    let name = plain(&back.name);
-    if !back.complete {
+    let undeleted: CustomerUndeleted = send(
+        host,
+        "POST",
+        &path,
+        &PostUndelete {
+            name: new_name.cloned(),
+        },
+    )?;
+    let name = plain(&undeleted.name);
+    if !undeleted.complete {
         return Err(anyhow::anyhow!(
             "{name} is still on its way back; see `palisade customer show {name}`"
         )
@@ -223,17 +244,20 @@ pub fn undelete_customer(host: &Host, name: &str, new: Option<&String>) -> Resul
     }
     println!(
         "customer {name} is back; its servers: {}",
-        plain(&joined(&back.servers, "none"))
+        plain(&joined(&undeleted.servers, "none"))
     );
-    if back.suspended {
+    if undeleted.suspended {
         println!(
             "it is suspended as before, so its servers stay stopped until `palisade customer resume {name}`"
         );
     }
     println!("its users need new passwords and tokens; `palisade user list` shows them");
-    back.left_out.first().map_or(Ok(()), |first| {
-        let all = plain(&back.left_out.join(", "));
+    undeleted.left_out.first().map_or(Ok(()), |first| {
+        let left_out_names = plain(&undeleted.left_out.join(", "));
         let first = plain(first);
-        Err(anyhow::anyhow!("not back: {all}; `palisade server undelete {first}` says why").into())
+        Err(anyhow::anyhow!(
+            "not back: {left_out_names}; `palisade server undelete {first}` says why"
+        )
+        .into())
     })
 }

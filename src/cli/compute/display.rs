@@ -163,8 +163,8 @@ fn all_addresses(server: &Server) -> impl Iterator<Item = &String> {
 }
 
 /// Joins a server's addresses for one table cell.
-pub(super) fn format_addresses<'a>(all: impl Iterator<Item = &'a String>) -> String {
-    Vec::from_iter(all.map(|address| plain(address))).join(",")
+pub(super) fn format_addresses<'a>(addresses: impl Iterator<Item = &'a String>) -> String {
+    Vec::from_iter(addresses.map(|address| plain(address))).join(",")
 }
 
 /// The output rows for a server's network. With several addresses, each NIC gets a row.
@@ -177,12 +177,12 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
             ("MAC", format_mac(server)),
         ];
     }
-    let row = |(place, nic): (usize, &ServerNic)| {
+    let row = |(index, nic): (usize, &ServerNic)| {
         let addresses = nic
             .addresses
             .iter()
             .map(|address| format!("{} ({})", plain(&address.address), plain(&address.network)));
-        let mac = if place == 0 {
+        let mac = if index == 0 {
             format_mac(server)
         } else {
             plain(&nic.mac)
@@ -332,7 +332,7 @@ fn copy_rows(server: &Server) -> Vec<(&str, String)> {
 }
 
 pub(super) fn print_server_details(
-    display: &ServerWithUsage,
+    details: &ServerWithUsage,
     visits: Option<&ServerPortVisits>,
     test_calls: Vec<(&'static str, String)>,
 ) {
@@ -341,16 +341,16 @@ pub(super) fn print_server_details(
         storage,
         load,
         survival,
-    } = display;
-    let some = |count: Option<u64>, after: &str| {
+    } = details;
+    let bytes_clause = |count: Option<u64>, suffix: &str| {
         count
-            .map(|count| format!(", {} {after}", format_bytes(count)))
+            .map(|count| format!(", {} {suffix}", format_bytes(count)))
             .unwrap_or_default()
     };
-    let used = some(storage.referenced_bytes, "used")
-        + &some(storage.exclusive_bytes, "not shared")
-        + &some(storage.provisioned_bytes, "at most");
-    let in_use = some(load.as_ref().and_then(|load| load.memory_bytes), "in use");
+    let used = bytes_clause(storage.referenced_bytes, "used")
+        + &bytes_clause(storage.exclusive_bytes, "not shared")
+        + &bytes_clause(storage.provisioned_bytes, "at most");
+    let in_use = bytes_clause(load.as_ref().and_then(|load| load.memory_bytes), "in use");
     let modes = server
         .rules
         .iter()
@@ -359,7 +359,7 @@ pub(super) fn print_server_details(
         .bad_registrations_per_minute
         .map(|limit| format!("{limit} bad registrations a minute"));
 
-    let first = vec![
+    let identity_rows = vec![
         ("name", plain(&server.name)),
         ("id", plain(&server.id)),
         (
@@ -373,7 +373,7 @@ pub(super) fn print_server_details(
         ("problem", problem_text(server.problem.as_ref())),
         ("taken over", format_takeover(server)),
     ];
-    let place = vec![
+    let placement_rows = vec![
         (
             "attention",
             text_or_empty(server.exposure.as_ref().map(|exposure| &exposure.detail)),
@@ -426,7 +426,7 @@ pub(super) fn print_server_details(
             ),
         ),
     ];
-    let last = vec![
+    let setting_rows = vec![
         ("firmware", text_or_empty(server.firmware.as_ref())),
         ("processor model", text_or_empty(server.cpu_model.as_ref())),
         ("ISO", server.iso.as_deref().map(plain).unwrap_or_default()),
@@ -455,14 +455,14 @@ pub(super) fn print_server_details(
     ];
     print_name_value_rows(
         &[
-            first,
+            identity_rows,
             super::service::rows(server),
             test_calls,
-            place,
+            placement_rows,
             network_rows(server),
             super::ports::rows(server, visits),
             super::limits::rows(server),
-            last,
+            setting_rows,
             super::safety::rows(server, survival.as_ref()),
             copy_rows(server),
         ]
@@ -485,8 +485,8 @@ pub(super) fn print_server_details(
 )]
 pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Failure> {
     let booted_at = OnceCell::new();
-    let waiting = |server: &Server| {
-        let is_open = match server.state {
+    let status_while_waiting = |server: &Server| {
+        let is_in_transition = match server.state {
             ServerState::Starting if server.booted => {
                 booted_at.get_or_init(Instant::now).elapsed() < FIRST_ANSWER_WAIT
             }
@@ -505,7 +505,7 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
             | ServerState::Unknown
             | ServerState::Other(_) => true,
         };
-        ((is_open || !server.settled) && server.state != ServerState::Unknown).then(|| {
+        ((is_in_transition || !server.settled) && server.state != ServerState::Unknown).then(|| {
             format!(
                 "{} is {}",
                 plain(&server.name),
@@ -517,7 +517,7 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
     let server = poll(
         host,
         &format!("{}?usage=false", resource_path("vps", server)),
-        waiting,
+        status_while_waiting,
     )?;
     output::push("servers", &server);
     let name = plain(&server.name);
@@ -611,7 +611,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
 }
 
 pub(super) fn format_location(server: &Server) -> String {
-    let (does, but) = match server.state {
+    let (verb, caveat) = match server.state {
         ServerState::Running => ("runs", ""),
         ServerState::Starting => ("starts", "; it has not answered yet"),
         ServerState::NotAnswering => ("runs", "; it does not answer"),
@@ -641,7 +641,7 @@ pub(super) fn format_location(server: &Server) -> String {
         }
     };
     format!(
-        "{} {does} on {} {nic}{but}",
+        "{} {verb} on {} {nic}{caveat}",
         plain(&server.name),
         plain(&server.host.name)
     )

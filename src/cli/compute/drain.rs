@@ -37,15 +37,15 @@ pub struct Arguments {
 
 pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     move_warnings::confirm_host(&arguments.host, &arguments.id)?;
-    let Some(ended) = run(arguments, "drain", Duration::ZERO)? else {
+    let Some(final_state) = run(arguments, "drain", Duration::ZERO)? else {
         return Ok(());
     };
-    let name = plain(&ended.name);
-    if !ended.dependents.is_empty() {
-        for dependent in &ended.dependents {
+    let name = plain(&final_state.name);
+    if !final_state.dependents.is_empty() {
+        for dependent in &final_state.dependents {
             println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy));
         }
-        let count = servers(ended.dependents.len());
+        let count = servers(final_state.dependents.len());
         return Err(anyhow!(
             "{name} has no servers, but is not drained: phones need it to reach {count}; keep it on until \
              `palisade host drain {name}` no longer says so"
@@ -55,30 +55,30 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     println!(
         "{name} is drained and takes no new servers; `palisade host undrain {name}` ends that"
     );
-    let waiting = Vec::from_iter(
-        ended
+    let awaiting_copy = Vec::from_iter(
+        final_state
             .drain
             .iter()
             .filter(|server| server.awaits_copy)
             .map(|server| plain(&server.name)),
     );
-    if !waiting.is_empty() {
+    if !awaiting_copy.is_empty() {
         println!(
             "only {name} has a recovery point of {}; keep it on until the same command no longer says so",
-            waiting.join(", ")
+            awaiting_copy.join(", ")
         );
     }
     Ok(())
 }
 
 pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
-    let Some(ended) = run(arguments, "undrain", WAIT_FOR_ROOM)? else {
+    let Some(final_state) = run(arguments, "undrain", WAIT_FOR_ROOM)? else {
         return Ok(());
     };
     println!(
         "{} takes new servers, and has {}",
-        plain(&ended.name),
-        servers(ended.here)
+        plain(&final_state.name),
+        servers(final_state.here)
     );
     Ok(())
 }
@@ -100,11 +100,11 @@ fn run(
     let form = PostHostDrain {
         deadline_seconds: *deadline,
     };
-    let begun: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
-    let name = plain(&begun.name);
+    let initial_state: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
+    let name = plain(&initial_state.name);
     if wait.no_wait {
         let count = servers(
-            begun
+            initial_state
                 .drain
                 .iter()
                 .filter(|server| server.state != MoveState::Done)
@@ -115,19 +115,24 @@ fn run(
         );
         return Ok(None);
     }
-    let ended = follow(host, &format!("{path}/servers"), &begun, wait_for_room)?;
-    output::merge(&ended);
-    if ended.draining != begun.draining {
+    let final_state = follow(
+        host,
+        &format!("{path}/servers"),
+        &initial_state,
+        wait_for_room,
+    )?;
+    output::merge(&final_state);
+    if final_state.draining != initial_state.draining {
         return Err(anyhow!("another command has reversed the {verb} of {name}").into());
     }
     let stuck = Vec::from_iter(
-        ended
+        final_state
             .drain
             .iter()
             .filter(|server| server.state != MoveState::Done),
     );
     if stuck.is_empty() {
-        return Ok(Some(ended));
+        return Ok(Some(final_state));
     }
     for server in &stuck {
         println!(
@@ -152,49 +157,50 @@ fn run(
 fn follow(
     host: &Host,
     path: &str,
-    begun: &HostServers,
+    initial_state: &HostServers,
     wait_for_room: Duration,
 ) -> Result<HostServers, Failure> {
     let is_done = |server: &&DrainedServer| server.state == MoveState::Done;
-    let mut printed = BTreeSet::from_iter(
-        begun
+    let mut printed_moves = BTreeSet::from_iter(
+        initial_state
             .drain
             .iter()
             .filter(is_done)
             .map(|server| server.server.clone()),
     );
-    let mut reported = printed.clone();
+    let mut printed_phones = printed_moves.clone();
     let mut notes = PrintedWaits::default();
     let start = Instant::now();
     let mut moved_at = None;
-    poll(host, path, |now: &HostServers| {
-        if now.draining != begun.draining {
+    poll(host, path, |current: &HostServers| {
+        if current.draining != initial_state.draining {
             return None;
         }
-        for server in now
+        for server in current
             .drain
             .iter()
             .filter(is_done)
-            .filter(|server| printed.insert(server.server.clone()))
+            .filter(|server| printed_moves.insert(server.server.clone()))
         {
-            let cut = if server.overdue {
+            let overdue_note = if server.overdue {
                 format!("; {OVERDUE}")
             } else {
                 String::new()
             };
             clear_status_line();
             println!(
-                "{} has moved to {}{cut}",
+                "{} has moved to {}{overdue_note}",
                 plain(&server.name),
                 text_or_empty(server.to.as_ref())
             );
         }
-        let is_over = |server: &&DrainedServer| is_done(server) && !server.awaits_phones;
-        for server in now
+        let is_done_with_phones =
+            |server: &&DrainedServer| is_done(server) && !server.awaits_phones;
+        for server in current
             .drain
             .iter()
-            .filter(is_over)
-            .filter(|server| reported.insert(server.server.clone()))
+            .filter(is_done_with_phones)
+            .filter(|server| printed_phones.insert(server.server.clone()))
         {
             clear_status_line();
             if let Some(count) = &server.phones_back {
@@ -202,14 +208,14 @@ fn follow(
             }
         }
         for (server, deadline) in
-            waiting(now).filter_map(|server| Some((server, now.deadline.as_ref()?)))
+            waiting(current).filter_map(|server| Some((server, current.deadline.as_ref()?)))
         {
             notes.print_once(
                 &server.server,
                 &format_wait(&format_calls(&plain(&server.name), server.calls), deadline),
             );
         }
-        let goes_on = |server: &DrainedServer| match server.state {
+        let is_in_progress = |server: &DrainedServer| match server.state {
             MoveState::Done => server.awaits_phones,
             MoveState::Failed => false,
             MoveState::NoRoom => start.elapsed() < wait_for_room,
@@ -218,15 +224,15 @@ fn follow(
             | MoveState::WaitingForCalls
             | MoveState::Other(_) => true,
         };
-        if now.drain.iter().any(goes_on) {
-            return Some(progress(now).into());
+        if current.drain.iter().any(is_in_progress) {
+            return Some(progress(current).into());
         }
-        let switching = now
+        let pending_hook = current
             .dependents
             .iter()
-            .find(|dependent| now.draining && dependent.code == DependenceCode::HookPending)?;
+            .find(|dependent| current.draining && dependent.code == DependenceCode::HookPending)?;
         (moved_at.get_or_insert_with(Instant::now).elapsed() < WAIT_FOR_HOOKS)
-            .then(|| plain(&switching.detail).into())
+            .then(|| plain(&pending_hook.detail).into())
     })
 }
 

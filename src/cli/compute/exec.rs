@@ -112,10 +112,10 @@ async fn begin(host: &Host, name: &str, exec: &Exec) -> Result<Socket, Failure> 
 }
 
 fn terminal_size() -> TerminalSize {
-    let known = termios::tcgetwinsize(io::stdout())
+    let reported_size = termios::tcgetwinsize(io::stdout())
         .ok()
         .filter(|size| size.ws_col != 0 && size.ws_row != 0);
-    known.map_or(
+    reported_size.map_or(
         TerminalSize {
             columns: 80,
             rows: 24,
@@ -143,7 +143,8 @@ impl RawMode {
 
 impl Drop for RawMode {
     fn drop(&mut self) {
-        let _gone = termios::tcsetattr(io::stdin(), OptionalActions::Drain, &self.0);
+        // Fails only if the terminal is gone.
+        let _ = termios::tcsetattr(io::stdin(), OptionalActions::Drain, &self.0);
     }
 }
 

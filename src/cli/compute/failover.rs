@@ -34,8 +34,8 @@ impl Failover {
     }
 }
 
-fn parse_max_age(typed: &str) -> Result<Amount<u32>, String> {
-    match (typed != "default").then(|| seconds(typed)).transpose()? {
+fn parse_max_age(text: &str) -> Result<Amount<u32>, String> {
+    match (text != "default").then(|| seconds(text)).transpose()? {
         Some(age) if !MAX_AGE_SECONDS.contains(&age) => {
             Err("use an age from 1m to 31d, such as 1h".to_owned())
         }
@@ -45,9 +45,10 @@ fn parse_max_age(typed: &str) -> Result<Amount<u32>, String> {
 
 /// Describes a job's failover mode, and how much data a failover can lose; `None` for a backup job.
 pub(super) fn describe(job: &Schedule) -> Option<String> {
-    let cycle = format_seconds(u64::from(job.every_minutes) * 60);
-    let loss =
-        format!("it loses what was written since the last recovery point, usually up to {cycle}");
+    let interval = format_seconds(u64::from(job.every_minutes) * 60);
+    let loss = format!(
+        "it loses what was written since the last recovery point, usually up to {interval}"
+    );
     let limit = format_seconds(job.effective_max_age_seconds?);
     Some(match job.failover.as_ref()? {
         FailoverMode::Automatic => {
@@ -56,6 +57,6 @@ pub(super) fn describe(job: &Schedule) -> Option<String> {
         FailoverMode::Manual | FailoverMode::Forced => {
             format!("as the defaults or each server's own setting say; {loss}")
         }
-        FailoverMode::Other(newer) => plain(newer),
+        FailoverMode::Other(unknown_mode) => plain(unknown_mode),
     })
 }

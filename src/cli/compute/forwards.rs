@@ -147,8 +147,8 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
-    let (after, _) = display::wait_until_changes_applied(host, name)?;
-    println!("{name} has the forwards {}", describe(&after.forwards));
+    let (server, _) = display::wait_until_changes_applied(host, name)?;
+    println!("{name} has the forwards {}", describe(&server.forwards));
     if let [
         ServerForward {
             follows: false,
@@ -156,7 +156,7 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
             at,
             ..
         },
-    ] = after.forwards.as_slice()
+    ] = server.forwards.as_slice()
     {
         println!(
             "{} belongs to {}, so forwards there do not survive that host",
@@ -166,14 +166,14 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
     }
     for ServerForward {
         protocol, to_ports, ..
-    } in after.forwards.iter().filter(|forward| forward.closed)
+    } in server.forwards.iter().filter(|forward| forward.closed)
     {
         let ports = plain(&format!("{to_ports}/{protocol}"));
         println!(
             "{ports} is closed at {name}; to open: palisade server ports {name} --open {ports} --from NETWORK"
         );
     }
-    if let Some(unreachable) = &after.unreachable {
+    if let Some(unreachable) = &server.unreachable {
         println!("{}", plain(&unreachable.detail));
     }
     Ok(())
@@ -191,18 +191,18 @@ pub(super) fn print_lost(lost: Option<&LostReachability>) {
 
 /// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.
 pub(super) fn describe(forwards: &[ServerForward]) -> String {
-    let one = |ServerForward {
-                   protocol,
-                   ports,
-                   to_ports,
-                   ..
-               }: &ServerForward| match ports == to_ports {
+    let format_forward = |ServerForward {
+                              protocol,
+                              ports,
+                              to_ports,
+                              ..
+                          }: &ServerForward| match ports == to_ports {
         true => format!("{protocol} {ports}"),
         false => format!("{protocol} {ports} to {to_ports}"),
     };
     let at = forwards.first().map_or("", |first| &first.at);
     plain(&format!(
         "{} at {at}",
-        Vec::from_iter(forwards.iter().map(one)).join(", ")
+        Vec::from_iter(forwards.iter().map(format_forward)).join(", ")
     ))
 }

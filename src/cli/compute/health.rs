@@ -6,22 +6,23 @@ use crate::print::counted;
 
 /// Joins the counts that are not 0, each with its singular or plural.
 pub(super) fn listed(counts: &[(u64, &str, &str)]) -> String {
-    let some = counts.iter().filter(|(count, ..)| *count > 0);
-    Vec::from_iter(some.map(|(count, one, many)| counted(*count, one, many))).join(", ")
+    let nonzero = counts.iter().filter(|(count, ..)| *count > 0);
+    Vec::from_iter(nonzero.map(|(count, singular, plural)| counted(*count, singular, plural)))
+        .join(", ")
 }
 
 /// Lists the servers' problems, the worst first; if there are none, gives the state.
 pub(super) fn troubles(health: &Health) -> String {
-    let wrong = listed(&[
+    let problems = listed(&[
         (health.down as u64, "down", "down"),
         (health.failing as u64, "failing", "failing"),
         (health.alerts as u64, "alert", "alerts"),
         (health.bad_calls, "bad call", "bad calls"),
     ]);
-    if wrong.is_empty() {
+    if problems.is_empty() {
         health.state.to_string()
     } else {
-        wrong
+        problems
     }
 }
 
@@ -85,26 +86,26 @@ mod tests {
 
     #[test]
     fn trouble_takes_the_place_of_the_state_and_unknown_is_not_zero() {
-        let well = Health {
+        let healthy = Health {
             state: HealthState::Ok,
             phones: 3,
             safe: true,
             ..Health::default()
         };
-        assert_eq!([troubles(&well), safety(&well)], ["ok", "yes"]);
-        assert_eq!(phones_and_calls(&well), ["3", "0"]);
-        let ill = Health {
+        assert_eq!([troubles(&healthy), safety(&healthy)], ["ok", "yes"]);
+        assert_eq!(phones_and_calls(&healthy), ["3", "0"]);
+        let troubled = Health {
             down: 1,
             alerts: 2,
             unknown: 1,
             no_copy: 2,
             safe: false,
-            ..well
+            ..healthy
         };
         assert_eq!(
-            [troubles(&ill), safety(&ill)],
+            [troubles(&troubled), safety(&troubled)],
             ["1 down, 2 alerts", "no: 2 have no replica"]
         );
-        assert_eq!(phones_and_calls(&ill), ["at least 3", "unknown"]);
+        assert_eq!(phones_and_calls(&troubled), ["at least 3", "unknown"]);
     }
 }

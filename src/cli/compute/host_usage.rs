@@ -60,8 +60,8 @@ pub fn list(List { format, host }: &List) -> Result<(), Failure> {
 }
 
 pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
-    let all: Vec<Received<HostUsage>> = get_items(host, PATH)?;
-    let found = all.iter().find(|received| {
+    let usages: Vec<Received<HostUsage>> = get_items(host, PATH)?;
+    let found = usages.iter().find(|received| {
         received.host.name.eq_ignore_ascii_case(name) || received.host.id == *name
     });
     let usage = found.ok_or_else(|| {
@@ -128,10 +128,10 @@ fn state(usage: &HostUsage) -> String {
     )
 }
 
-fn part_of(part: Option<u64>, all: Option<u64>) -> String {
+fn part_of(part: Option<u64>, total: Option<u64>) -> String {
     or_unknown(
-        part.zip(all)
-            .map(|(part, all)| [part, all].map(format_bytes).join(" of ")),
+        part.zip(total)
+            .map(|(part, total)| [part, total].map(format_bytes).join(" of ")),
     )
 }
 

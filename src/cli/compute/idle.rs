@@ -51,11 +51,11 @@ impl IdleArguments {
     }
 }
 
-pub(super) fn parse_deadline(typed: &str) -> Result<u32, String> {
-    let seconds = if matches!(typed.trim(), "0" | "0s" | "0m") {
+pub(super) fn parse_deadline(text: &str) -> Result<u32, String> {
+    let seconds = if matches!(text.trim(), "0" | "0s" | "0m") {
         0
     } else {
-        seconds(typed)?
+        seconds(text)?
     };
     let allowed = u32::try_from(seconds)
         .ok()
@@ -110,15 +110,15 @@ mod tests {
             ["0", "90s", "30m", "24h"].map(parse_deadline),
             [0, 90, 1_800, 86_400].map(Ok)
         );
-        for (wrong, right) in [
+        for (input, suggestion) in [
             ("30", "30m"),
             ("25h", "30m"),
             ("-1m", "15m"),
             ("soon", "15m"),
         ] {
             assert!(
-                parse_deadline(wrong).unwrap_err().contains(right),
-                "{wrong}"
+                parse_deadline(input).unwrap_err().contains(suggestion),
+                "{input}"
             );
         }
     }
@@ -126,9 +126,9 @@ mod tests {
     #[test]
     fn a_wait_names_its_calls_and_its_deadline() {
         let deadline = Time("2026-01-02T14:30:05.000000Z".to_owned());
-        let said = format_wait(&format_calls("pbx1", Some(2)), &deadline);
+        let text = format_wait(&format_calls("pbx1", Some(2)), &deadline);
         assert_eq!(
-            said,
+            text,
             "waits for 2 calls of pbx1, until 14:30:05 UTC at the latest"
         );
         assert_eq!(

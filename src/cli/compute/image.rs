@@ -160,11 +160,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 /// Makes a path absolute, and returns a registry's address unchanged.
-fn full_source(typed: &str) -> Result<String, Failure> {
-    if typed.contains("://") {
-        return Ok(typed.to_owned());
+fn full_source(source: &str) -> Result<String, Failure> {
+    if source.contains("://") {
+        return Ok(source.to_owned());
     }
-    Ok(std::path::absolute(typed)
+    Ok(std::path::absolute(source)
         .map_err(anyhow::Error::from)?
         .to_string_lossy()
         .into_owned())
@@ -172,11 +172,11 @@ fn full_source(typed: &str) -> Result<String, Failure> {
 
 /// Resolves the `--image` of a new server. A bare word names an added image, unless a local file
 /// has that name.
-pub(super) fn name_or_source(typed: &str) -> Result<String, Failure> {
-    let is_name = !typed.contains(['/', '.', ':']) && !Path::new(typed).exists();
+pub(super) fn name_or_source(argument: &str) -> Result<String, Failure> {
+    let is_name = !argument.contains(['/', '.', ':']) && !Path::new(argument).exists();
     if is_name {
-        Ok(typed.to_owned())
+        Ok(argument.to_owned())
     } else {
-        full_source(typed)
+        full_source(argument)
     }
 }

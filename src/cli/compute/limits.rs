@@ -66,17 +66,17 @@ impl Limits {
         }
     }
 
-    /// The server's new list of allowed addresses: those in `had`, plus the added ones, minus
-    /// `removed`. Returns `None` if nothing is added or removed.
+    /// The server's new list of allowed addresses: those from `read_current`, plus the added ones,
+    /// minus `removed`. Returns `None` if nothing is added or removed.
     pub(super) fn allowed_after(
         &self,
-        had: impl FnOnce() -> Result<Vec<String>, Failure>,
+        read_current: impl FnOnce() -> Result<Vec<String>, Failure>,
         removed: &[AllowedAddress],
     ) -> Result<Option<Vec<String>>, Failure> {
         if self.allow_address.is_empty() && removed.is_empty() {
             return Ok(None);
         }
-        let mut allowed = had()?;
+        let mut allowed = read_current()?;
         for address in removed.iter().map(ToString::to_string) {
             let unknown = || {
                 Failure::Refused(format!(

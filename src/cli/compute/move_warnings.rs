@@ -20,19 +20,19 @@ pub(super) fn confirm_server(host: &Host, name: &str) -> Result<(), Failure> {
 }
 
 /// Warns and asks before all servers of a host leave it.
-pub(super) fn confirm_host(host: &Host, of: &str) -> Result<(), Failure> {
-    let all: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
-    warn(all.iter().filter(|server| is_on(server, of)))
+pub(super) fn confirm_host(host: &Host, source_host: &str) -> Result<(), Failure> {
+    let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
+    warn(servers.iter().filter(|server| is_on(server, source_host)))
 }
 
 /// Warns and asks before a server is created. If no host is named, the cluster chooses the host of
 /// the server's network.
 pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure> {
-    let Some(chosen) = &form.host else {
+    let Some(chosen_host) = &form.host else {
         return Ok(());
     };
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
-    let is_meant = |network: &&ServerNetwork| {
+    let is_chosen_network = |network: &&ServerNetwork| {
         form.network.as_ref().map_or(networks.len() == 1, |name| {
             name.eq_ignore_ascii_case(&network.name)
         })
@@ -42,20 +42,20 @@ pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure>
         follows: Follows::No,
         routed: false,
         ..
-    }) = networks.iter().find(is_meant)
+    }) = networks.iter().find(is_chosen_network)
     else {
         return Ok(());
     };
-    let all: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
-    let Some(other) = all
+    let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
+    let Some(other) = servers
         .iter()
-        .find(|server| server.network.as_ref() == Some(name) && !is_on(server, chosen))
+        .find(|server| server.network.as_ref() == Some(name) && !is_on(server, chosen_host))
     else {
         return Ok(());
     };
-    let [name, server, there] = [name, &other.name, &other.host.name].map(|text| plain(text));
+    let [name, server, other_host] = [name, &other.name, &other.host.name].map(|text| plain(text));
     eprintln!(
-        "attention: {name} does not span the hosts, and has {server} on {there}; see `palisade network list`"
+        "attention: {name} does not span the hosts, and has {server} on {other_host}; see `palisade network list`"
     );
     confirm("The new server may be cut off.")
 }
@@ -67,11 +67,11 @@ fn is_on(server: &Server, host: &str) -> bool {
 /// Prints the warnings. One that several servers share about a network is printed only for the
 /// first.
 fn warn<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
-    let mut said = BTreeSet::new();
+    let mut printed = BTreeSet::new();
     let mut cuts_off = false;
     let warnings = servers.flat_map(|server| &server.move_warnings);
     for warning in warnings
-        .filter(|move_warning| said.insert((move_warning.code.as_str(), &move_warning.network)))
+        .filter(|move_warning| printed.insert((move_warning.code.as_str(), &move_warning.network)))
     {
         let is_note = warning.code == MoveWarningCode::NatChanges;
         eprintln!(

@@ -45,7 +45,7 @@ impl ServerListArguments {
         self.require_all()?;
         let mut seen = BTreeSet::new();
         let mut failed = Vec::new();
-        let mut code = None;
+        let mut first_exit_code = None;
         for name in self
             .names
             .iter()
@@ -60,18 +60,20 @@ impl ServerListArguments {
             output::print_result_as_item();
             if let Some(failure) = failure {
                 eprintln!("palisade: {}: {failure:#}", plain(name));
-                code = code.or(Some(failure.exit_code()));
+                first_exit_code = first_exit_code.or(Some(failure.exit_code()));
                 failed.push(plain(name));
             }
         }
-        let Some(code) = code else { return Ok(()) };
+        let Some(first_exit_code) = first_exit_code else {
+            return Ok(());
+        };
         eprintln!(
             "palisade: failed for {} of {}: {}",
             failed.len(),
             seen.len(),
             failed.join(" ")
         );
-        Err(Failure::Command(code))
+        Err(Failure::Command(first_exit_code))
     }
 
     /// Fails unless all servers exist, so that a mistyped name ends the command before it has

@@ -212,9 +212,9 @@ impl Policy {
 }
 
 /// A list option without its empty entries, so that '' is an empty list.
-fn without_empty(typed: Option<&Vec<String>>) -> Option<Vec<String>> {
-    typed.map(|typed| {
-        typed
+fn without_empty(entries: Option<&Vec<String>>) -> Option<Vec<String>> {
+    entries.map(|entries| {
+        entries
             .iter()
             .filter(|entry| !entry.is_empty())
             .cloned()
@@ -336,13 +336,13 @@ fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Fail
         Encrypt::Other(_) => {}
     }
     for key in keys {
-        let waits = if key.generation < generation {
+        let renewal_note = if key.generation < generation {
             ", and is to get new ones"
         } else {
             ""
         };
         println!(
-            "{} has its keys since {}{waits}",
+            "{} has its keys since {}{renewal_note}",
             plain(&key.host.name),
             plain(&key.since.0)
         );
@@ -460,19 +460,19 @@ fn changed_reaches(
 
 fn print_reach(network: &ServerNetwork) {
     let name = plain(&network.name);
-    let closed = if network.nat {
+    let closed_targets = if network.nat {
         "the hosts and private networks"
     } else {
         "the hosts"
     };
     if network.reaches.is_empty() {
         println!(
-            "{closed} are closed to its servers; `palisade network set {name} --reach ADDRESS` opens one"
+            "{closed_targets} are closed to its servers; `palisade network set {name} --reach ADDRESS` opens one"
         );
     } else {
-        let open = plain(&network.reaches.join(","));
+        let open_targets = plain(&network.reaches.join(","));
         println!(
-            "of {closed}, its servers reach {open}; `palisade network set {name} --stop-reaching` closes"
+            "of {closed_targets}, its servers reach {open_targets}; `palisade network set {name} --stop-reaching` closes"
         );
     }
 }
@@ -517,14 +517,14 @@ fn print_fence(network: &ServerNetwork) {
             "{why}a replicated server leaves the network when its host loses the majority and its standbys"
         );
     }
-    for (reached, words) in [
+    for (reached, label) in [
         (Some(true), "the gateway answers at"),
         (None, "not known whether phones reach"),
     ] {
         let paths = network.paths.iter().filter(|path| path.reached == reached);
         let hosts = Vec::from_iter(paths.map(|path| path.host.name.as_str()));
         if !hosts.is_empty() {
-            println!("{words} {}", plain(&hosts.join(", ")));
+            println!("{label} {}", plain(&hosts.join(", ")));
         }
     }
 }
@@ -533,7 +533,7 @@ fn print_troubles(network: &ServerNetwork) {
     for error in &network.hook_errors {
         println!("{}", plain(error));
     }
-    let reason = network
+    let prerequisite = network
         .on_move
         .as_ref()
         .map_or("a BGP session".to_owned(), |hook| {
@@ -543,7 +543,7 @@ fn print_troubles(network: &ServerNetwork) {
         println!(
             "{}",
             plain(&format!(
-                "host {} lacks {reason} for the network {}",
+                "host {} lacks {prerequisite} for the network {}",
                 host.name, network.name
             ))
         );
@@ -564,9 +564,13 @@ fn print_troubles(network: &ServerNetwork) {
             ))
         );
     }
-    let is_lost = |host| network.without_uplink.contains(host);
-    for path in network.paths.iter().filter(|path| !is_lost(&path.host)) {
-        for peer in path.unheard.iter().filter(|peer| !is_lost(peer)) {
+    let lacks_uplink = |host| network.without_uplink.contains(host);
+    for path in network
+        .paths
+        .iter()
+        .filter(|path| !lacks_uplink(&path.host))
+    {
+        for peer in path.unheard.iter().filter(|peer| !lacks_uplink(peer)) {
             let host = &path.host.name;
             let peer = &peer.name;
             println!(

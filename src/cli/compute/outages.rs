@@ -74,13 +74,13 @@ pub fn run(
 ) -> Result<(), Failure> {
     period.check()?;
     let [since, until] = [period.since, period.until].map(|time| time.map(exact));
-    let wanted = [
+    let filters = [
         ("vps", of),
         ("partition", customer),
         ("since", &since),
         ("until", &until),
     ];
-    let query = query_string(&wanted.map(|(name, value)| (name, value.as_deref())));
+    let query = query_string(&filters.map(|(name, value)| (name, value.as_deref())));
     let separator = if query.is_empty() { "" } else { "&" };
     TABLE.print_lists(
         &list.host,

@@ -162,16 +162,16 @@ fn print_visits(name: &str, visits: &ServerPortVisits) {
 }
 
 fn visitors_cell(visitors: &PortVisitors) -> String {
-    let named = Vec::from_iter(visitors.latest.iter().take(MAX_NAMED).map(|visitor| {
+    let listed_visitors = Vec::from_iter(visitors.latest.iter().take(MAX_NAMED).map(|visitor| {
         format!(
             "{} ({} ago)",
             plain(&visitor.address),
             format_seconds(visitor.seconds_ago.into())
         )
     }));
-    match visitors.count.saturating_sub(named.len()) {
-        0 => named.join(", "),
-        more => format!("{} and {more} more", named.join(", ")),
+    match visitors.count.saturating_sub(listed_visitors.len()) {
+        0 => listed_visitors.join(", "),
+        more => format!("{} and {more} more", listed_visitors.join(", ")),
     }
 }
 

@@ -104,7 +104,7 @@ pub enum Capacity {
 impl Quotas {
     /// The request for the quotas that are given.
     pub(super) fn form(&self) -> Result<PatchCustomer, Failure> {
-        let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| amount);
+        let unwrap_amount = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| amount);
         if let Some(Amount(Some(cpus))) = self
             .cpus
             .filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
@@ -114,17 +114,17 @@ impl Quotas {
             )));
         }
         Ok(PatchCustomer {
-            servers: given(self.servers),
-            memory_bytes: given(self.memory),
+            servers: unwrap_amount(self.servers),
+            memory_bytes: unwrap_amount(self.memory),
             cpus: self.cpus.map(|Amount(cpus)| cpus),
-            disk_bytes: given(self.disk),
-            addresses: given(self.addresses),
-            users: given(self.users),
-            roles: given(self.roles),
-            processes: self.processes.map(|Amount(most)| most),
-            swap_bytes: given(self.swap),
-            io_mbps: self.io_mbps.map(|Amount(most)| most),
-            bandwidth_mbps: self.bandwidth_mbps.map(|Amount(most)| most),
+            disk_bytes: unwrap_amount(self.disk),
+            addresses: unwrap_amount(self.addresses),
+            users: unwrap_amount(self.users),
+            roles: unwrap_amount(self.roles),
+            processes: self.processes.map(|Amount(limit)| limit),
+            swap_bytes: unwrap_amount(self.swap),
+            io_mbps: self.io_mbps.map(|Amount(limit)| limit),
+            bandwidth_mbps: self.bandwidth_mbps.map(|Amount(limit)| limit),
             ..PatchCustomer::default()
         })
     }
@@ -149,10 +149,10 @@ fn print_customer(customer: &CustomerQuotas) {
         bandwidth_mbps,
     } = customer.limits;
     let limits = [
-        processes.map(|most| format!("{most} processes")),
-        swap_bytes.map(|most| format!("{} of swap", format_bytes(most))),
-        io_mbps.map(|most| format!("{most} MB/s on its disk")),
-        bandwidth_mbps.map(|most| format!("{most} Mbps on each interface")),
+        processes.map(|limit| format!("{limit} processes")),
+        swap_bytes.map(|limit| format!("{} of swap", format_bytes(limit))),
+        io_mbps.map(|limit| format!("{limit} MB/s on its disk")),
+        bandwidth_mbps.map(|limit| format!("{limit} Mbps on each interface")),
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
     if !limits.is_empty() {
@@ -192,12 +192,12 @@ fn quota_rows(
     }: &CustomerQuotas,
 ) -> Vec<[String; 3]> {
     let quotas = quota.as_ref().map(amounts_text);
-    let row = |(place, (name, used)): (usize, (&str, String))| {
+    let row = |(index, (name, used)): (usize, (&str, String))| {
         let quota = quotas
             .as_ref()
-            .and_then(|all| all.get(place))
+            .and_then(|all| all.get(index))
             .map(|(_, quota)| {
-                if set.iter().any(|candidate| candidate == name) {
+                if set.iter().any(|set_name| set_name == name) {
                     quota.clone()
                 } else {
                     format!("{quota} (default)")

@@ -200,30 +200,30 @@ fn restore_tests_text(BackupReadiness { proofs, .. }: &BackupReadiness) -> Strin
 }
 
 fn alerts_text(alerts: &AlertReadiness) -> String {
-    let proof = alerts
+    let acceptance = alerts
         .mail_accepted_at
         .as_ref()
         .map_or("none accepted yet".to_owned(), |at| {
             format!("last accepted {}", format_time(at))
         });
     let mail = (alerts.has_mail_server && !alerts.addresses.is_empty())
-        .then(|| format!("mailed to {} ({proof})", named(&alerts.addresses)));
-    let proof = if alerts.webhook_accepted_at.is_some() {
+        .then(|| format!("mailed to {} ({acceptance})", named(&alerts.addresses)));
+    let acceptance = if alerts.webhook_accepted_at.is_some() {
         ""
     } else {
         " (none accepted yet)"
     };
-    let ways = Vec::from_iter(
+    let channels = Vec::from_iter(
         mail.into_iter().chain(
             alerts
                 .has_webhook
-                .then(|| format!("sent to the webhook{proof}")),
+                .then(|| format!("sent to the webhook{acceptance}")),
         ),
     );
-    match (ways.is_empty(), alerts.ok) {
+    match (channels.is_empty(), alerts.ok) {
         (true, true) => "mailed".to_owned(),
         (true, false) => "reach nobody".to_owned(),
-        (false, _) => ways.join(", and "),
+        (false, _) => channels.join(", and "),
     }
 }
 
@@ -242,20 +242,20 @@ fn defaults_text(defaults: &SafetyDefaults) -> String {
         .map_or("no backups".to_owned(), |name| {
             format!("a daily backup in {name}")
         });
-    let proofs = if defaults.prove_every == "off" {
+    let restore_tests = if defaults.prove_every == "off" {
         "no restore tests".to_owned()
     } else {
         format!("a restore test every {}", defaults.prove_every)
     };
     plain(&format!(
-        "{copies}, {} failover, {backups}, {proofs}",
+        "{copies}, {} failover, {backups}, {restore_tests}",
         defaults.failover
     ))
 }
 
 fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, Failure> {
     let failover = form.failover.as_ref().map(|mode| mode.as_str());
-    let given = [
+    let parameters = [
         ("copy_every", form.copy_every.as_deref()),
         ("failover", failover),
         ("backup", form.backup.as_deref()),
@@ -263,7 +263,7 @@ fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, 
     ];
     get(
         host,
-        &format!("/readiness/defaults?{}", query_string(&given)),
+        &format!("/readiness/defaults?{}", query_string(&parameters)),
     )
 }
 
@@ -283,26 +283,26 @@ fn defaults(
         backup: backup.clone(),
         prove_every: prove_every.clone(),
     };
-    let only_shows = form == PutDefaults::default();
-    let effect = if only_shows || *dry_run {
+    let has_no_changes = form == PutDefaults::default();
+    let effect = if has_no_changes || *dry_run {
         preview(host, &form)?
     } else {
         send(host, "PUT", "/readiness/defaults", &form)?
     };
     output::merge(&effect);
-    let shown = defaults_text(&SafetyDefaults {
-        chosen: effect.defaults.chosen || !only_shows,
+    let summary = defaults_text(&SafetyDefaults {
+        chosen: effect.defaults.chosen || !has_no_changes,
         ..effect.defaults.clone()
     });
     println!(
-        "{}: {shown}",
-        if *dry_run && !only_shows {
+        "{}: {summary}",
+        if *dry_run && !has_no_changes {
             "the defaults would be"
         } else {
             "the defaults are"
         }
     );
-    if !only_shows {
+    if !has_no_changes {
         print_effect(&effect, if *dry_run { "would" } else { "will" });
     }
     Ok(())
@@ -329,8 +329,8 @@ fn print_effect(effect: &DefaultsEffect, verb: &str) {
         (&effect.no_longer_backed_up, "no longer be backed up"),
         (&effect.no_longer_proven, "no longer get restore tests"),
     ];
-    for (names, what) in changes.iter().filter(|(names, _)| !names.is_empty()) {
-        println!("these servers {verb} {what}: {}", named(names));
+    for (names, change) in changes.iter().filter(|(names, _)| !names.is_empty()) {
+        println!("these servers {verb} {change}: {}", named(names));
     }
     if effect.mails_administrators {
         println!("administrators {verb} get mails about alerts");

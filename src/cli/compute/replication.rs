@@ -110,7 +110,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
+fn print_link_rate(link: &LinkMeasured, interval_seconds: Option<u64>) {
     let from = plain(&link.from.name);
     let to = plain(&link.to.name);
     let rate = &link.rate;
@@ -119,24 +119,24 @@ fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
     } else {
         to
     };
-    let low = if rate.warning.is_none() {
+    let slow_link_note = if rate.warning.is_none() {
         ""
     } else {
         ", less than the 25 Mbps that replication should have"
     };
     println!(
-        "the link from {from} to {to} carries {:.1} Mbps{low}",
+        "the link from {from} to {to} carries {:.1} Mbps{slow_link_note}",
         rate.link_mbps
     );
     if let Some(seconds) = link.first_copy_seconds {
-        let longer = cycle_seconds
-            .filter(|cycle| *cycle < seconds)
-            .map(|cycle| format!("; the interval is only {}", format_seconds(cycle)));
+        let interval_note = interval_seconds
+            .filter(|interval| *interval < seconds)
+            .map(|interval| format!("; the interval is only {}", format_seconds(interval)));
         println!(
             "a full replication of {} needs about {}{}",
             format_optional_bytes(link.first_copy_bytes),
             format_seconds(seconds),
-            longer.unwrap_or_default()
+            interval_note.unwrap_or_default()
         );
     }
 }

@@ -44,10 +44,11 @@ pub(super) struct Safety {
 
 impl Safety {
     pub(super) fn add_to(&self, form: PatchServer) -> PatchServer {
-        let names = |typed: &Option<Vec<String>>| {
-            let all = typed.as_ref()?.iter().map(|name| name.trim());
+        let names = |option: &Option<Vec<String>>| {
+            let trimmed = option.as_ref()?.iter().map(|name| name.trim());
             Some(
-                all.filter(|name| !["", "none"].contains(name))
+                trimmed
+                    .filter(|name| !["", "none"].contains(name))
                     .map(str::to_owned)
                     .collect(),
             )
@@ -71,7 +72,7 @@ impl Safety {
 pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), Failure> {
     let host = &target.server.host;
     let started: RunsStarted = send_empty(host, "POST", &target.path(verb))?;
-    let ends = started.runs.iter().map(|run| {
+    let results = started.runs.iter().map(|run| {
         if target.wait.no_wait {
             println!("started run {} of {}", short_id(&run.run), plain(&run.job));
             return Ok(());
@@ -83,7 +84,7 @@ pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), F
             &run.run,
         )
     });
-    Vec::from_iter(ends).into_iter().collect()
+    Vec::from_iter(results).into_iter().collect()
 }
 
 /// Describes what happens to a server if its host fails, as the second half of a sentence.
@@ -137,10 +138,10 @@ pub(super) fn rows(
     let settings = settings
         .into_iter()
         .filter(|(_, value)| !["", "default"].contains(value));
-    let copied = safety
+    let replication_interval = safety
         .copied_every_minutes
         .map(|minutes| format!("every {}", format_seconds(u64::from(minutes) * 60)));
-    let asked = server.answers_standbys.map(|answers| {
+    let standby_view = server.answers_standbys.map(|answers| {
         format!(
             "it {} on the phones' network",
             if answers { "answers" } else { "is silent" }
@@ -152,7 +153,7 @@ pub(super) fn rows(
             survival.map(outcome_text).unwrap_or_default(),
         ),
         ("fence", fence_text(server)),
-        ("standbys find", asked.unwrap_or_default()),
+        ("standbys find", standby_view.unwrap_or_default()),
         (
             "backup tested",
             server
@@ -170,6 +171,6 @@ pub(super) fn rows(
         ),
         ("apart from", plain(&safety.apart_from.join(", "))),
         ("together with", plain(&safety.together_with.join(", "))),
-        ("replicated", copied.unwrap_or_default()),
+        ("replicated", replication_interval.unwrap_or_default()),
     ]
 }

@@ -153,8 +153,8 @@ impl Options {
 }
 
 /// Parses a job's interval, such as `4h`, into minutes.
-pub(super) fn parse_interval_minutes(typed: &str) -> Result<u16, String> {
-    let minutes = Some(seconds(typed)?)
+pub(super) fn parse_interval_minutes(text: &str) -> Result<u16, String> {
+    let minutes = Some(seconds(text)?)
         .filter(|seconds| seconds % 60 == 0)
         .and_then(|seconds| (seconds / 60).try_into().ok());
     minutes.ok_or_else(|| "not a valid interval, such as 1h, 4h or 24h".to_owned())
@@ -305,18 +305,18 @@ fn job_path(
 
 pub(super) fn print_next_run(
     NameArguments { name, host }: &NameArguments,
-    done: &str,
+    past_verb: &str,
 ) -> Result<(), Failure> {
     let job: Schedule = get(host, &resource_path("schedules", name))?;
     output::set("job", &job);
     println!(
-        "{done} the job {name}: every {} to {}; next run: {}",
+        "{past_verb} the job {name}: every {} to {}; next run: {}",
         format_interval(&job),
         format_target(&job),
         format_next_run(&job)
     );
-    if let Some(words) = &failover::describe(&job) {
-        println!("failover: {words}");
+    if let Some(description) = &failover::describe(&job) {
+        println!("failover: {description}");
     }
     print_overlapping_jobs(&job);
     Ok(())
@@ -353,7 +353,7 @@ fn run_now(
 
 /// Waits for the end of a run of the job at this path, and prints it.
 pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result<(), Failure> {
-    let waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
+    let status_while_waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
         if run.state != RunState::Running {
             return (run.checking > 0).then(|| "checking the backups".to_owned().into());
         }
@@ -372,7 +372,7 @@ pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result
             });
         Some(line.unwrap_or_default())
     };
-    let ended = poll(host, &format!("{path}/runs/{id}"), waiting)?;
+    let ended = poll(host, &format!("{path}/runs/{id}"), status_while_waiting)?;
     output::set("ended_run", &ended.run);
     output::set("tasks", &ended.tasks);
     print_run(&ended.run, &ended.tasks);
@@ -489,19 +489,19 @@ fn print_run(run: &Run, tasks: &[Task]) {
         format_bytes(run.bytes),
         format_millis(run.duration_ms)
     );
-    let routine = run.completed.saturating_sub(
+    let unlisted_count = run.completed.saturating_sub(
         tasks
             .iter()
             .filter(|task| task.state == TaskState::Completed)
             .count(),
     );
-    if routine > 0 {
+    if unlisted_count > 0 {
         println!(
             "{} sent without a listed task",
-            counted(routine as u64, "server was", "servers were")
+            counted(unlisted_count as u64, "server was", "servers were")
         );
     }
-    if routine == 0 || !tasks.is_empty() {
+    if unlisted_count == 0 || !tasks.is_empty() {
         COPY_TASK_TABLE.print_text(tasks);
     }
     for task in tasks {
@@ -562,7 +562,7 @@ fn format_next_run(job: &Schedule) -> String {
 }
 
 fn format_warnings(job: &Schedule) -> String {
-    let all = [
+    let warnings = [
         (
             job.without_servers && job.at_site.is_empty() && !job.follows_defaults,
             "it has no servers",
@@ -574,8 +574,9 @@ fn format_warnings(job: &Schedule) -> String {
         (job.slow_link, "the link is under 25 Mbps"),
         (job.cycle_too_short, "the interval is shorter than a run"),
     ];
-    all.into_iter()
-        .filter_map(|(applies, words)| applies.then_some(words))
+    warnings
+        .into_iter()
+        .filter_map(|(applies, text)| applies.then_some(text))
         .collect::<Vec<_>>()
         .join(", ")
 }

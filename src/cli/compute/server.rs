@@ -432,23 +432,21 @@ struct Changes {
     disallow_address: Vec<AllowedAddress>,
 }
 
-fn parse_grace_seconds(typed: &str) -> Result<u32, String> {
+fn parse_grace_seconds(text: &str) -> Result<u32, String> {
     // Set no upper limit here: the host refuses a time that is too long, and names the maximum.
-    typed
-        .parse()
-        .or_else(|_| seconds(typed))
+    text.parse()
+        .or_else(|_| seconds(text))
         .map(|seconds: u64| seconds.try_into().unwrap_or(u32::MAX))
 }
 
-fn parse_priority(typed: &str) -> Result<u32, &'static str> {
-    typed
-        .trim()
+fn parse_priority(text: &str) -> Result<u32, &'static str> {
+    text.trim()
         .parse()
         .map_err(|_| "not a priority; use a number from 0 to 1000")
 }
 
-fn parse_rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
-    let (rule, mode) = typed
+fn parse_rule_and_mode(text: &str) -> Result<(String, String), &'static str> {
+    let (rule, mode) = text
         .split_once('=')
         .ok_or("write a rule and its mode, such as sweep=observe")?;
     Ok((rule.to_owned(), mode.to_owned()))
@@ -579,11 +577,11 @@ impl Create {
             .iter()
             .map(|file| read_ssh_keys(file))
             .collect::<Result<_, _>>()?;
-        let shared = self.checks.add_to(
+        let settings = self.checks.add_to(
             self.limits
                 .form(self.limits.allowed_after(|| Ok(Vec::new()), &[])?),
         );
-        let shared = self.safety.add_to(shared);
+        let settings = self.safety.add_to(settings);
         Ok(PostServer {
             name: self.target.server.name.clone(),
             template: self.template.clone(),
@@ -621,20 +619,20 @@ impl Create {
             engine: word(&self.engine),
             allow_emulation: self.allow_emulation,
             start: Some(!self.no_start),
-            disk_bytes: shared.disk_bytes,
-            processes: shared.processes,
-            swap_bytes: shared.swap_bytes,
-            io_mbps: shared.io_mbps,
-            bandwidth_mbps: shared.bandwidth_mbps,
-            address_filter: shared.address_filter,
-            allowed_addresses: shared.allowed_addresses,
-            check: shared.check,
-            restart_when_silent: shared.restart_when_silent,
-            copy_every: shared.copy_every,
-            failover: shared.failover,
-            backup: shared.backup,
-            apart_from: shared.apart_from,
-            together_with: shared.together_with,
+            disk_bytes: settings.disk_bytes,
+            processes: settings.processes,
+            swap_bytes: settings.swap_bytes,
+            io_mbps: settings.io_mbps,
+            bandwidth_mbps: settings.bandwidth_mbps,
+            address_filter: settings.address_filter,
+            allowed_addresses: settings.allowed_addresses,
+            check: settings.check,
+            restart_when_silent: settings.restart_when_silent,
+            copy_every: settings.copy_every,
+            failover: settings.failover,
+            backup: settings.backup,
+            apart_from: settings.apart_from,
+            together_with: settings.together_with,
         })
     }
 }
@@ -691,18 +689,18 @@ fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 
 /// The text of a file for cloud-init. A script with the line ends of Windows would not run.
 fn read_user_data(file: &Path) -> Result<String, Failure> {
-    let unusable =
+    let read_error =
         |why: String| Failure::Usage(format!("read the user data '{}': {why}", file.display()));
-    config::text_file::read_unpacked(file).map_err(|error| unusable(error.to_string()))
+    config::text_file::read_unpacked(file).map_err(|error| read_error(error.to_string()))
 }
 
 /// The lines of a file of public keys, without empty ones and comments.
 pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
-    let unusable =
+    let read_error =
         |why: String| Failure::Usage(format!("read the SSH key '{}': {why}", file.display()));
-    let text = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
+    let text = config::text_file::read(file).map_err(|error| read_error(error.to_string()))?;
     if text.contains("PRIVATE KEY") || text.starts_with("PuTTY-User-Key-File") {
-        return Err(unusable(
+        return Err(read_error(
             "it is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned(),
         ));
     }
@@ -712,7 +710,7 @@ pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
     let keys = Vec::from_iter(lines.map(str::to_owned));
     if keys.is_empty() {
-        Err(unusable(
+        Err(read_error(
             "it holds no key; `ssh-keygen` makes one".to_owned(),
         ))
     } else {
@@ -847,7 +845,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
         changes.trunk_prefix.is_some(),
     ]
     .contains(&true);
-    let mut later = String::new();
+    let mut follow_up_notes = String::new();
     if is_for_engine || *limits != Limits::default() || !changes.disallow_address.is_empty() {
         let (server, is_applied) = display::wait_until_changes_applied(host, name)?;
         if !is_applied && !server.settled {
@@ -860,12 +858,12 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
         let parts = parts
             .into_iter()
             .filter(|(is_changed, _)| *is_changed && !is_applied);
-        later.extend(parts.map(|(_, what)| format!("; {what} at its next start")));
+        follow_up_notes.extend(parts.map(|(_, clause)| format!("; {clause} at its next start")));
     }
     if safety.names_other_servers() {
-        later += "; `palisade host balance` shows the moves that this needs";
+        follow_up_notes += "; `palisade host balance` shows the moves that this needs";
     }
-    println!("changed {name}{later}");
+    println!("changed {name}{follow_up_notes}");
     if changes.trunks.as_deref() == Some("off") {
         eprintln!(
             "{name} now drops emergency calls too; --trunks home stops only foreign and premium numbers"

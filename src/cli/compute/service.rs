@@ -111,32 +111,32 @@ pub(super) fn list_phones(
     format: Format,
 ) -> Result<(), Failure> {
     let path = format!("{}/phones", resource_path("vps", name));
-    let first = get::<PhoneList>(host, &format!("{path}?per=1"))?;
+    let first_page = get::<PhoneList>(host, &format!("{path}?per=1"))?;
     if only_failing {
         FAILING_TABLE.print(
-            &Vec::from_iter(first.failing.into_iter().map(Received::from)),
+            &Vec::from_iter(first_page.failing.into_iter().map(Received::from)),
             format,
         );
-        if !first.complete {
+        if !first_page.complete {
             eprintln!("further accounts may fail: {UNSEEN}");
         }
         return Ok(());
     }
     let phones = all_pages(host, &path, "")?;
-    if first.complete || !phones.is_empty() {
+    if first_page.complete || !phones.is_empty() {
         PHONE_TABLE.print(&phones, format);
     }
-    if format == Format::Text && !first.failing.is_empty() {
+    if format == Format::Text && !first_page.failing.is_empty() {
         println!("");
-        FAILING_TABLE.print_text(&first.failing);
+        FAILING_TABLE.print_text(&first_page.failing);
     }
-    if !first.complete {
-        let which = if phones.is_empty() {
+    if !first_page.complete {
+        let subject = if phones.is_empty() {
             "its phones are"
         } else {
             "further phones are"
         };
-        eprintln!("{which} unknown: {UNSEEN}");
+        eprintln!("{subject} unknown: {UNSEEN}");
     }
     Ok(())
 }
@@ -280,24 +280,24 @@ pub(super) fn phones_cell(service: &Service) -> String {
 }
 
 fn describe(service: &Service) -> String {
-    let count = |count: Option<u32>, one, many| {
-        count.map_or(format!("{many} unknown"), |count| {
-            counted(count.into(), one, many)
+    let count = |count: Option<u32>, singular, plural| {
+        count.map_or(format!("{plural} unknown"), |count| {
+            counted(count.into(), singular, plural)
         })
     };
     let addresses = service.addresses.filter(|count| *count > 0);
     let at =
         addresses.map(|count| format!(" at {}", counted(count.into(), "address", "addresses")));
     let blocked = service.blocked_addresses.filter(|count| *count > 0);
-    let sides = Vec::from_iter(service.failing.iter().map(ToString::to_string)).join(", ");
+    let failing_sides = Vec::from_iter(service.failing.iter().map(ToString::to_string)).join(", ");
     let at_least = service
         .at_least_phones
         .map(|known| format!("at least {}", count(Some(known), "phone", "phones")));
     let parts = [
-        Some(plain(&if sides.is_empty() {
+        Some(plain(&if failing_sides.is_empty() {
             service.state.to_string()
         } else {
-            format!("{} ({sides})", service.state)
+            format!("{} ({failing_sides})", service.state)
         })),
         Some(
             at_least.unwrap_or_else(|| count(service.phones, "phone", "phones"))

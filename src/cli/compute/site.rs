@@ -179,10 +179,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let path = format!("{}?with_points={with_points}", site.path());
             match send_empty::<SiteRemoval>(&site.host, "DELETE", &path)?.points_kept {
                 0 => println!("removed the site {name}"),
-                kept => println!(
+                kept_count => println!(
                     "{name} can no longer replicate here; it stays listed with {}, until \
                      `palisade site remove {name} --with-points`",
-                    counted(kept as u64, "recovery point", "recovery points")
+                    counted(kept_count as u64, "recovery point", "recovery points")
                 ),
             }
         }
@@ -207,9 +207,9 @@ fn invite(
         host: on.clone(),
         address: address.clone(),
     };
-    let made: SiteInvitation = send(host, "POST", "/site-invitations", &form)?;
-    crate::print::secret(format_args!("{}", plain(&made.invitation)));
-    let until = made
+    let created: SiteInvitation = send(host, "POST", "/site-invitations", &form)?;
+    crate::print::secret(format_args!("{}", plain(&created.invitation)));
+    let until = created
         .valid_until
         .as_ref()
         .map(|end| format!(", until {}", format_time(end)))

@@ -97,11 +97,11 @@ pub(super) fn confirm(warning: &str) -> Result<(), Failure> {
         return Ok(());
     }
     eprint!("{warning} Go on? [y/N] ");
-    let mut typed = String::new();
+    let mut answer = String::new();
     std::io::stdin()
-        .read_line(&mut typed)
+        .read_line(&mut answer)
         .map_err(anyhow::Error::from)?;
-    let is_yes = matches!(typed.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    let is_yes = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
     is_yes
         .then_some(())
         .ok_or_else(|| Failure::Refused("nothing was changed".to_owned()))

@@ -349,9 +349,9 @@ fn init(
 ) -> Result<(), Failure> {
     if on.is_none() && !host.is_remote() {
         let capabilities = ensure_engine_service_runs(&host.load()?)?;
-        let is_bare =
+        let has_no_pool_options =
             loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
-        if is_bare && !capabilities.pools.is_empty() {
+        if has_no_pool_options && !capabilities.pools.is_empty() {
             let pools: Vec<_> = capabilities
                 .pools
                 .iter()
@@ -451,13 +451,13 @@ pub(crate) fn ensure_engine_service_runs(
         let program = std::env::current_exe().context("find this program")?;
         engines::spawn(&program, &client, owner).context("start the engine service")?;
     }
-    let knock = |_| {
+    let poll_once = |_| {
         query_capabilities(&client).or_else(|| {
             std::thread::sleep(STARTUP_POLL_COUNT_AND_INTERVAL.1);
             None
         })
     };
     Ok((0..STARTUP_POLL_COUNT_AND_INTERVAL.0)
-        .find_map(knock)
+        .find_map(poll_once)
         .context("the engine service does not answer")?)
 }

@@ -161,11 +161,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             })
         }
         Command::Failback {
-            all_of: Some(of),
+            all_of: Some(source_host),
             idle,
             caller: HostAndWait { host, wait },
             ..
-        } => whole_host::run(host, of, "failback", &idle.form(), *wait),
+        } => whole_host::run(host, source_host, "failback", &idle.form(), *wait),
         Command::Failback {
             name,
             idle,
@@ -176,7 +176,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             move_to_other_host(host, name, "failback", &idle.form(), *wait)
         }
         Command::Takeover {
-            all_of: Some(of),
+            all_of: Some(source_host),
             to,
             reason,
             force,
@@ -188,8 +188,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 force: *force,
                 reason: reason.clone().unwrap_or_default(),
             };
-            move_warnings::confirm_host(host, of)?;
-            whole_host::run(host, of, "takeover", &form, *wait)
+            move_warnings::confirm_host(host, source_host)?;
+            whole_host::run(host, source_host, "takeover", &form, *wait)
         }
         Command::Takeover {
             name,

@@ -118,8 +118,11 @@ pub fn run(
 ) -> Result<(), Failure> {
     match command {
         None => {
-            let tasks = of_servers(servers, |of| {
-                get_items(&list.host, &format!("/vps-tasks?per={limit}{of}"))
+            let tasks = of_servers(servers, |server_filter| {
+                get_items(
+                    &list.host,
+                    &format!("/vps-tasks?per={limit}{server_filter}"),
+                )
             })?;
             TABLE.print(&tasks, list.format);
         }
@@ -127,15 +130,15 @@ pub fn run(
             show(&get(host, &resource_path("vps-tasks", id))?)
         }
         Some(Command::Wait(TaskArguments { id, host })) => {
-            let ended = output::aside(|| wait_until_task_ends(host, id));
+            let result = output::aside(|| wait_until_task_ends(host, id));
             // Print the task as JSON even if it has failed, so that scripts can inspect it.
-            if ended.is_err()
+            if result.is_err()
                 && output::is_json()
                 && let Ok(task) = &get(host, &resource_path("vps-tasks", id))
             {
                 show(task);
             }
-            show(&ended?);
+            show(&result?);
         }
         Some(Command::Cancel(TaskArguments { id, host })) => {
             submit_empty(
@@ -153,11 +156,11 @@ fn show(task: &Task) {
     if output::is_json() {
         return output::indented(task);
     }
-    let steps = task.steps.iter().enumerate().map(|(place, step)| {
+    let steps = task.steps.iter().enumerate().map(|(index, step)| {
         format!(
             "{}{}",
             underscores_to_spaces(step),
-            if place < task.steps_done {
+            if index < task.steps_done {
                 " (done)"
             } else {
                 ""
@@ -207,7 +210,7 @@ pub(super) fn format_task_detail(task: &Task) -> String {
     if let Some(wait) = idle::format_task_wait(task) {
         return wait;
     }
-    let is_open = task.state == TaskState::Running;
+    let is_running = task.state == TaskState::Running;
     let data = match (task.done_bytes, task.total_bytes) {
         (None, _) => format_optional_bytes(task.rate.as_ref().map(|rate| rate.bytes)),
         (done, None) => format_optional_bytes(done),
@@ -217,7 +220,7 @@ pub(super) fn format_task_detail(task: &Task) -> String {
             format_optional_bytes(total)
         ),
     };
-    let step = if is_open {
+    let step = if is_running {
         task.steps.get(task.steps_done)
     } else {
         None
@@ -244,7 +247,7 @@ pub(super) fn format_task_detail(task: &Task) -> String {
             String::new()
         },
         problem_text(task.problem.as_ref()),
-        if is_open && task.attempt > 1 {
+        if is_running && task.attempt > 1 {
             format!("attempt {}", task.attempt)
         } else {
             String::new()
@@ -279,8 +282,8 @@ pub(super) struct PrintedWaits(BTreeSet<String>);
 impl PrintedWaits {
     /// Prints a note about a task or a server to standard error, unless one was already printed for
     /// it.
-    pub(super) fn print_once(&mut self, about: &str, note: &str) {
-        if self.0.insert(about.to_owned()) {
+    pub(super) fn print_once(&mut self, subject_id: &str, note: &str) {
+        if self.0.insert(subject_id.to_owned()) {
             clear_status_line();
             eprintln!("{note}");
         }
@@ -303,22 +306,26 @@ impl From<String> for Status {
 }
 
 impl Status {
-    pub(super) fn of(what: &str, task: &Task) -> Self {
+    pub(super) fn of(label: &str, task: &Task) -> Self {
         let step = text_or_empty(task.steps.get(task.steps_done)).replace('_', " ");
         let warning = task.rate.as_ref().and_then(|rate| rate.warning.as_ref());
-        let is_plain = task.state == TaskState::Running
+        let is_progressing = task.state == TaskState::Running
             && task.idle.is_none()
             && task.waits_for.is_none()
             && task.problem.is_none();
-        let slow = if warning.is_some() {
+        let slow_link_note = if warning.is_some() {
             " (slow link)"
         } else {
             ""
         };
-        let done_bytes = if is_plain { task.done_bytes } else { None };
+        let done_bytes = if is_progressing {
+            task.done_bytes
+        } else {
+            None
+        };
         let copy = done_bytes.map(|done| {
             (
-                format!("{what}: {step}{slow}"),
+                format!("{label}: {step}{slow_link_note}"),
                 Extent {
                     done,
                     total: task.total_bytes,
@@ -326,7 +333,7 @@ impl Status {
             )
         });
         Self {
-            line: format!("{what}: {}", format_task_detail(task)),
+            line: format!("{label}: {}", format_task_detail(task)),
             copy,
         }
     }
@@ -340,7 +347,7 @@ pub(super) fn poll<T: DeserializeOwned>(
     mut waiting: impl FnMut(&T) -> Option<Status>,
 ) -> Result<T, Failure> {
     let mut pause = POLL_INTERVAL_RANGE.0;
-    let mut silent = 0;
+    let mut failed_polls = 0;
     let mut progress = Progress::new(Unit::Bytes);
     loop {
         match get::<Value>(host, path) {
@@ -349,9 +356,9 @@ pub(super) fn poll<T: DeserializeOwned>(
                 let answer = T::deserialize(answer).context("read the host's answer")?;
                 match waiting(&answer) {
                     Some(Status {
-                        copy: Some((what, extent)),
+                        copy: Some((label, extent)),
                         ..
-                    }) => progress.show(&what, extent),
+                    }) => progress.show(&label, extent),
                     Some(Status { line, copy: None }) => {
                         progress.restart();
                         show_status_line(&line);
@@ -361,27 +368,30 @@ pub(super) fn poll<T: DeserializeOwned>(
                         return Ok(answer);
                     }
                 }
-                silent = 0;
+                failed_polls = 0;
             }
-            Err(Failure::Failed(_) | Failure::NoLeader) if silent < MAX_FAILED_POLLS => silent += 1,
+            Err(Failure::Failed(_) | Failure::NoLeader) if failed_polls < MAX_FAILED_POLLS => {
+                failed_polls += 1
+            }
             Err(failure) => return Err(failure),
         }
         std::thread::sleep(pause);
-        pause = (pause + pause / if silent == 0 { 10 } else { 4 }).min(POLL_INTERVAL_RANGE.1);
+        // Back off by a tenth after an answer, and by a quarter after a failed poll.
+        pause = (pause + pause / if failed_polls == 0 { 10 } else { 4 }).min(POLL_INTERVAL_RANGE.1);
     }
 }
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
 pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failure> {
     let mut notes = PrintedWaits::default();
-    let waiting = |task: &Task| {
+    let status_while_waiting = |task: &Task| {
         if let Some(wait) = &format_long_wait(task) {
             notes.print_once(&task.id, wait);
         }
         (task.state == TaskState::Running)
             .then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
     };
-    let task = poll(host, &resource_path("vps-tasks", id), waiting)?;
+    let task = poll(host, &resource_path("vps-tasks", id), status_while_waiting)?;
     output::push("tasks", &task);
     update_started(&task);
     require_success(&task).map(|()| task)

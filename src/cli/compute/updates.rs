@@ -101,10 +101,10 @@ pub struct Show {
     list: super::List,
 }
 
-fn parse_timeout(typed: &str) -> Result<u32, String> {
-    let allowed = u32::try_from(crate::address::seconds(typed)?)
+fn parse_timeout(text: &str) -> Result<u32, String> {
+    let allowed = u32::try_from(crate::address::seconds(text)?)
         .ok()
-        .filter(|candidate| *candidate <= MAX_TIMEOUT_SECONDS);
+        .filter(|seconds| *seconds <= MAX_TIMEOUT_SECONDS);
     allowed.ok_or_else(|| "it is more than six hours; use a time up to 6h, such as 30m".to_owned())
 }
 
@@ -155,8 +155,8 @@ fn switched_on(
     }: &Arguments,
 ) -> Result<Vec<String>, Failure> {
     let filter = more_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
-    let ids = |which: &str| {
-        let names: List<ServerName> = get(host, &format!("/vps-names?{which}{filter}"))?;
+    let ids = |query: &str| {
+        let names: List<ServerName> = get(host, &format!("/vps-names?{query}{filter}"))?;
         Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|name| name.id)))
     };
     let mut servers = ids("sort=name")?;
@@ -228,27 +228,27 @@ fn output_of(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Fai
 /// Prints each server as its update ends. Fails unless all are updated.
 fn follow(host: &Host, id: &str) -> Result<(), Failure> {
     let path = format!("{}?per={ROWS_PER_PAGE}", resource_path("vps-batches", id));
-    let mut told = BTreeSet::new();
+    let mut printed = BTreeSet::new();
     let rows_of = |batch: &Batch| {
-        let further = (2..=batch.total.div_ceil(ROWS_PER_PAGE))
+        let later_pages = (2..=batch.total.div_ceil(ROWS_PER_PAGE))
             .filter_map(|page| get::<Batch>(host, &format!("{path}&page={page}")).ok());
         Vec::from_iter(
             batch
                 .rows
                 .iter()
                 .cloned()
-                .chain(further.flat_map(|page| page.rows)),
+                .chain(later_pages.flat_map(|page| page.rows)),
         )
     };
     let batch = poll(host, &path, |batch: &Batch| {
-        if told.len() < batch.done + batch.failed {
+        if printed.len() < batch.done + batch.failed {
             let has_ended =
                 |row: &&BatchRow| matches!(row.state, BatchRowState::Done | BatchRowState::Failed);
             let rows = rows_of(batch);
             for row in rows
                 .iter()
                 .filter(has_ended)
-                .filter(|row| told.insert(row.server.id.clone()))
+                .filter(|row| printed.insert(row.server.id.clone()))
             {
                 print_item(host, id, row);
             }
@@ -277,7 +277,7 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
 }
 
 fn progress_of(batch: &Batch) -> String {
-    let at_work = batch.rows.iter().filter_map(|row| {
+    let running_steps = batch.rows.iter().filter_map(|row| {
         Some(format!(
             "; {}: {}",
             plain(&row.server.name),
@@ -288,7 +288,7 @@ fn progress_of(batch: &Batch) -> String {
         "{} of {} updated{}",
         batch.done,
         batch.total,
-        String::from_iter(at_work)
+        String::from_iter(running_steps)
     )
 }
 

@@ -151,7 +151,7 @@ pub fn run(
 }
 
 fn print_table(usage: &MonthUsage) {
-    let of_customer = |sums: &UsageRow| {
+    let customer_rows = |sums: &UsageRow| {
         let mut rows = Vec::from_iter(
             usage
                 .servers
@@ -165,7 +165,7 @@ fn print_table(usage: &MonthUsage) {
         rows
     };
     TABLE.print_text(&Vec::from_iter(
-        usage.customers.iter().flat_map(of_customer),
+        usage.customers.iter().flat_map(customer_rows),
     ));
     let state = if usage.closed {
         "is closed"

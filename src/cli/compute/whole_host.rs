@@ -26,16 +26,16 @@ const NOT_BACK_YET: [ProblemCode; 2] = [ProblemCode::HostInactive, ProblemCode::
 const FAILBACK_REPEATS: u32 = 30;
 const FAILBACK_PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs the `verb`, takeover or failback, for the servers of the host `of`.
+/// Runs the `verb`, takeover or failback, for the servers of `source_host`.
 pub(super) fn run(
     host: &Host,
-    of: &str,
+    source_host: &str,
     verb: &str,
     form: &impl Serialize,
     wait: Wait,
 ) -> Result<(), Failure> {
-    let path = format!("{}/{verb}", resource_path("hosts", of));
-    let of = plain(of);
+    let path = format!("{}/{verb}", resource_path("hosts", source_host));
+    let source_host = plain(source_host);
     let is_takeover = verb == "takeover";
     let repeats = if is_takeover || wait.no_wait {
         0
@@ -48,27 +48,32 @@ pub(super) fn run(
         println!(
             "{}",
             if is_takeover {
-                format!("{of} has no servers")
+                format!("{source_host} has no servers")
             } else {
-                format!("no server has {of} as its former host")
+                format!("no server has {source_host} as its former host")
             }
         );
         return Ok(());
     }
     let failed = follow(host, &mut tasks, &skipped, wait)?;
     if is_takeover && !wait.no_wait && tasks.iter().any(|task| task.state == TaskState::Completed) {
-        println!("to go back with all new data: palisade server failback --all-of {of}");
+        println!("to go back with all new data: palisade server failback --all-of {source_host}");
     }
     if failed.is_empty() {
         Ok(())
     } else {
-        let again = format!("; run it again once `palisade cluster status` shows {of} as active");
-        let again = if !is_takeover && skipped.iter().any(is_not_back_yet) {
-            again.as_str()
+        let retry_advice =
+            format!("; run it again once `palisade cluster status` shows {source_host} as active");
+        let retry_advice = if !is_takeover && skipped.iter().any(is_not_back_yet) {
+            retry_advice.as_str()
         } else {
             ""
         };
-        Err(anyhow!("the {verb} has failed for {}{again}", failed.join(", ")).into())
+        Err(anyhow!(
+            "the {verb} has failed for {}{retry_advice}",
+            failed.join(", ")
+        )
+        .into())
     }
 }
 
@@ -130,31 +135,35 @@ fn start(
     repeats: u32,
 ) -> Result<HostTasksStarted, Failure> {
     let request = || send::<HostTasksStarted>(host, "POST", path, form);
-    let mut all = request()?;
+    let mut started = request()?;
     let mut notes = PrintedWaits::default();
     for _ in 0..repeats {
-        let Some(early) = all.skipped.iter().find(|server| is_not_back_yet(server)) else {
+        let Some(refused_server) = started
+            .skipped
+            .iter()
+            .find(|server| is_not_back_yet(server))
+        else {
             break;
         };
-        let cause = plain(early.detail.split("; ").next().unwrap_or_default());
+        let cause = plain(refused_server.detail.split("; ").next().unwrap_or_default());
         let seconds = (FAILBACK_PAUSE * repeats).as_secs();
         notes.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
         std::thread::sleep(FAILBACK_PAUSE);
         let HostTasksStarted { mut tasks, skipped } = request()?;
         // Skip known tasks, since each answer lists a running move again.
-        tasks.retain(|task| all.tasks.iter().all(|known| known.id != task.id));
-        all.tasks.extend(tasks);
-        all.skipped = skipped;
+        tasks.retain(|task| started.tasks.iter().all(|known| known.id != task.id));
+        started.tasks.extend(tasks);
+        started.skipped = skipped;
     }
-    Ok(all)
+    Ok(started)
 }
 
 /// Waits until all tasks have ended, and replaces each with its final state.
-fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
+fn wait_for_all(host: &Host, awaited_tasks: &mut [Task]) -> Result<(), Failure> {
     let mut notes = PrintedWaits::default();
-    let mut lost = None;
+    let mut fatal_failure = None;
     poll(host, TASK_LIST, |page: &List<Task>| {
-        for task in all
+        for task in awaited_tasks
             .iter_mut()
             .filter(|task| task.state == TaskState::Running)
         {
@@ -166,25 +175,30 @@ fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
             match listed.map_or_else(|| get(host, &resource_path("vps-tasks", &task.id)), Ok) {
                 Ok(newer) => *task = newer,
                 Err(Failure::Failed(_) | Failure::NoLeader) => {}
-                Err(failure) => lost = Some(failure),
+                Err(failure) => fatal_failure = Some(failure),
             }
             if let Some(wait) = tasks::format_long_wait(task) {
                 notes.print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
             }
         }
-        if lost.is_some() {
+        if fatal_failure.is_some() {
             return None;
         }
-        let open = || all.iter().filter(|task| task.state == TaskState::Running);
-        let shown = open().min_by_key(|task| tasks::format_long_wait(task).is_none())?;
-        let ended = all.len() - open().count();
-        let name = tasks::server_name(shown);
+        let running = || {
+            awaited_tasks
+                .iter()
+                .filter(|task| task.state == TaskState::Running)
+        };
+        let displayed_task =
+            running().min_by_key(|task| tasks::format_long_wait(task).is_none())?;
+        let ended_count = awaited_tasks.len() - running().count();
+        let name = tasks::server_name(displayed_task);
         Some(tasks::Status::of(
-            &format!("{ended} of {} done; {name}", all.len()),
-            shown,
+            &format!("{ended_count} of {} done; {name}", awaited_tasks.len()),
+            displayed_task,
         ))
     })?;
-    lost.map_or(Ok(()), Err)
+    fatal_failure.map_or(Ok(()), Err)
 }
 
 /// Prints one line about a task's server, and returns whether the task has succeeded.

@@ -217,11 +217,11 @@ mod tests {
             last_moment("2030-12-31T12:00:00+01:00"),
             Ok(at("2030-12-31T11:00:00Z"))
         );
-        for wrong in ["31.12.2030", "2030-02-30", "9999-12-31", "1y", ""] {
+        for input in ["31.12.2030", "2030-02-30", "9999-12-31", "1y", ""] {
             assert!(
-                last_moment(wrong)
+                last_moment(input)
                     .unwrap_err()
-                    .starts_with(&format!("'{wrong}' is not a date"))
+                    .starts_with(&format!("'{input}' is not a date"))
             );
         }
     }
@@ -232,7 +232,7 @@ mod tests {
         assert!(
             ["0", "-1", "four", "4294967296"]
                 .iter()
-                .all(|wrong| host_limit(wrong).is_err())
+                .all(|input| host_limit(input).is_err())
         );
     }
 }

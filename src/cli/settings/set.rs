@@ -29,31 +29,31 @@ pub struct Arguments {
 pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Failure> {
     let refuse = |reason: String| Failure::Usage(format!("{key}: {reason}"));
     let name = key.replace('-', "_");
-    let whole = value.join(" ");
-    let wrong = |reason: String| {
+    let joined_value = value.join(" ");
+    let invalid_value = |reason: String| {
         refuse(format!(
             "'{}' cannot be used; {reason}",
-            whole.escape_debug()
+            joined_value.escape_debug()
         ))
     };
-    let of_rule = key
+    let rule_name = key
         .strip_prefix("rules.")
         .or_else(|| key.strip_prefix("rule "));
-    if of_rule.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {
-        let rule = rule(&of_rule.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
-        return to_rule_mode(host, rule, mode(&whole).map_err(wrong)?);
+    if rule_name.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {
+        let rule = rule(&rule_name.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
+        return to_rule_mode(host, rule, mode(&joined_value).map_err(invalid_value)?);
     }
     match name.as_str() {
-        "preset" => to_preset(host, preset(&whole).map_err(wrong)?),
+        "preset" => to_preset(host, preset(&joined_value).map_err(invalid_value)?),
         "webhook" => to_webhook(
             host,
-            if whole == "none" || whole.is_empty() {
+            if joined_value == "none" || joined_value.is_empty() {
                 "off"
             } else {
-                &whole
+                &joined_value
             },
         ),
-        "geo" => match words(&whole)
+        "geo" => match words(&joined_value)
             .map(str::to_owned)
             .collect::<Vec<_>>()
             .split_first()
@@ -61,14 +61,14 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
             Some((policy, countries)) if ["off", "allow", "deny"].contains(&policy.as_str()) => {
                 to_countries(host, PATH, policy, countries)
             }
-            Some(_) | None => Err(wrong(
+            Some(_) | None => Err(invalid_value(
                 "write off, or allow or deny with countries, as in deny CN RU".to_owned(),
             )),
         },
         _ => {
-            let (patch, shown) = read(&name, value).map_err(refuse)?;
+            let (patch, value_text) = read(&name, value).map_err(refuse)?;
             let answer: SettingsChanged = requests::send(host, "PATCH", PATH, &patch)?;
-            println!("{name}: {shown} (version {})", answer.version);
+            println!("{name}: {value_text} (version {})", answer.version);
             Ok(())
         }
     }
@@ -77,28 +77,31 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
 /// Parses the change of one setting, and returns it with the value as `show` prints it. The cluster
 /// checks the value's range.
 fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, String), String> {
-    let whole = arguments.join(" ");
+    let joined_value = arguments.join(" ");
     let number = || {
-        let number = whole.trim().parse::<u64>();
+        let number = joined_value.trim().parse::<u64>();
         number.map_err(|_| {
             format!(
                 "'{}' is not a whole number, such as 3",
-                whole.escape_debug()
+                joined_value.escape_debug()
             )
         })
     };
     let mut patch = FirewallSettingsPatch::default();
-    let shown = match name {
+    let value_text = match name {
         "bad_registrations_per_minute" => patch
             .bad_registrations_per_minute
             .insert(number()?)
             .to_string(),
         "block_threshold" => patch.block_threshold.insert(number()?).to_string(),
         "feed_quorum" => patch.feed_quorum.insert(number()?).to_string(),
-        "mode" => patch.mode.insert(whole.as_str().into()).to_string(),
-        "block_scope" => patch.block_scope.insert(whole.as_str().into()).to_string(),
+        "mode" => patch.mode.insert(joined_value.as_str().into()).to_string(),
+        "block_scope" => patch
+            .block_scope
+            .insert(joined_value.as_str().into())
+            .to_string(),
         "sip_ports" => {
-            let ranges = words(&whole).map(ports).collect::<Result<_, _>>()?;
+            let ranges = words(&joined_value).map(ports).collect::<Result<_, _>>()?;
             listed(patch.sip_ports.insert(ranges).iter().map(port_range))
         }
         "block_seconds" => {
@@ -111,7 +114,7 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
             listed(
                 patch
                     .block_seconds
-                    .insert(words(&whole).map(length).collect::<Result<_, _>>()?),
+                    .insert(words(&joined_value).map(length).collect::<Result<_, _>>()?),
             )
         }
         "blocked_user_agents" => {
@@ -121,13 +124,13 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
                 .flat_map(|argument| argument.split(','))
                 .map(str::trim);
             let names = names
-                .filter(|name| !name.is_empty() && whole != "none")
+                .filter(|name| !name.is_empty() && joined_value != "none")
                 .map(str::to_owned);
             listed(patch.blocked_user_agents.insert(names.collect()))
         }
         _ => return Err(format!("no such setting can be changed; use {KEYS}")),
     };
-    Ok((patch, shown))
+    Ok((patch, value_text))
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
@@ -170,15 +173,15 @@ mod tests {
 
     #[test]
     fn a_wrong_value_is_quoted() {
-        for (name, wrong) in [
+        for (name, input) in [
             ("sip_ports", "70000"),
             ("block_seconds", "1y"),
             ("feed_quorum", "-1"),
         ] {
             assert!(
-                read(name, &[wrong.to_owned()])
+                read(name, &[input.to_owned()])
                     .unwrap_err()
-                    .starts_with(&format!("'{wrong}'")),
+                    .starts_with(&format!("'{input}'")),
                 "{name}"
             );
         }

@@ -29,10 +29,10 @@ pub(crate) struct Invitation {
 impl Invitation {
     /// Whether the tokens come from the CA with this hash. A token's second part is its CA's hash.
     pub(super) fn is_from(&self, authority: [u8; 32]) -> bool {
-        let named = |token: &JoinToken| token.to_string().split('.').nth(1).map(str::to_owned);
-        self.tokens
-            .iter()
-            .all(|token| named(token) == named(&JoinToken::new(authority, [0; 16], [0; 32])))
+        let ca_hash_of = |token: &JoinToken| token.to_string().split('.').nth(1).map(str::to_owned);
+        self.tokens.iter().all(|token| {
+            ca_hash_of(token) == ca_hash_of(&JoinToken::new(authority, [0; 16], [0; 32]))
+        })
     }
 }
 
@@ -89,11 +89,11 @@ pub(super) fn address(answer: &str) -> Result<SocketAddr, String> {
 /// Parses an address of this machine, whose console uses `console_port`.
 pub(super) fn own_address(
     answer: &str,
-    present: &[Device],
+    machine_devices: &[Device],
     console_port: u16,
 ) -> Result<SocketAddr, String> {
     let address = address(answer)?;
-    let addresses: Vec<IpAddr> = present
+    let addresses: Vec<IpAddr> = machine_devices
         .iter()
         .flat_map(|device| device.addresses.iter().copied())
         .collect();
@@ -116,8 +116,11 @@ pub(super) fn own_address(
     Ok(address)
 }
 
-pub(super) fn devices(answer: &str, present: &[Device]) -> Result<Vec<String>, String> {
-    let names: Vec<&str> = present.iter().map(|device| device.name.as_str()).collect();
+pub(super) fn devices(answer: &str, machine_devices: &[Device]) -> Result<Vec<String>, String> {
+    let names: Vec<&str> = machine_devices
+        .iter()
+        .map(|device| device.name.as_str())
+        .collect();
     let mut devices = Vec::new();
     for name in items(answer) {
         if !names.contains(&name) || !config::is_device(name) {
@@ -150,18 +153,18 @@ pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
 
 /// Parses the value of `--join`. An error does not quote it, since it contains secrets.
 pub(super) fn invitation(answer: &str) -> Result<Invitation, String> {
-    let form = "it is not ADDRESS,TOKEN; `palisade cluster token add --hosts 1` on a host prints the whole line";
+    let format_error = "it is not ADDRESS,TOKEN; `palisade cluster token add --hosts 1` on a host prints the whole line";
     let mut parts = items(answer.trim().trim_matches('\''));
     let via = parts
         .next()
         .and_then(|first| address(first).ok())
-        .ok_or(form)?;
+        .ok_or(format_error)?;
     let tokens: Vec<_> = parts
         .map(JoinToken::parse)
         .collect::<Result<_, _>>()
         .map_err(|why| why.to_string())?;
     if tokens.is_empty() {
-        Err(form.to_owned())
+        Err(format_error.to_owned())
     } else {
         Ok(Invitation { via, tokens })
     }

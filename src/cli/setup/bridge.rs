@@ -63,30 +63,30 @@ struct Change {
 }
 
 pub(super) fn choose(
-    given: &SetupOptions,
+    options: &SetupOptions,
     prompter: Prompter,
     proposal: Proposal,
 ) -> Result<Option<Bridge>, Failure> {
-    if given.bridge_on.is_none() && !(machine::can_run_servers() && machine::has("ip")) {
+    if options.bridge_on.is_none() && !(machine::can_run_servers() && machine::has("ip")) {
         return Ok(None);
     }
     let read =
-        |answer: &str| Bridge::on(answer, given, prompter).map_err(|error| format!("{error:#}"));
-    let mut usual = "none".to_owned();
-    if given.bridge_on.is_none() {
+        |answer: &str| Bridge::on(answer, options, prompter).map_err(|error| format!("{error:#}"));
+    let mut default_answer = "none".to_owned();
+    if options.bridge_on.is_none() {
         let network = Network::read()?;
         if let Some(bridge) = [network.link(BRIDGE), network.uplink()]
             .into_iter()
             .flatten()
             .find(|link| link.is_bridge())
         {
-            return Ok(Some(Bridge::on(&bridge.ifname, given, prompter)?));
+            return Ok(Some(Bridge::on(&bridge.ifname, options, prompter)?));
         }
         if let (Some(uplink), Prompter::Terminal, Proposal::Uplink) =
             (network.uplink(), prompter, proposal)
         {
             match read(&uplink.ifname) {
-                Ok(_) => usual.clone_from(&uplink.ifname),
+                Ok(_) => default_answer.clone_from(&uplink.ifname),
                 Err(reason) => eprintln!("{}", crate::print::plain(&reason)),
             }
         }
@@ -94,15 +94,15 @@ pub(super) fn choose(
     let question =
         format!("Interface that servers share with this host, through the bridge {BRIDGE}");
     prompter.answer(
-        ("--bridge-on", &given.bridge_on),
+        ("--bridge-on", &options.bridge_on),
         &question,
-        &usual,
+        &default_answer,
         answers::optional(read),
     )
 }
 
 impl Bridge {
-    fn on(device: &str, given: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
+    fn on(device: &str, options: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
         machine::need("ip", "iproute2")?;
         let network = Network::read()?;
         let link = if device == "auto" {
@@ -131,7 +131,7 @@ impl Bridge {
             });
         }
         let change = change(link, &network).map_err(|error| anyhow!("{error:#}; {BY_HAND}"))?;
-        let ping_targets = ping_targets(link, &network, given.reach)?;
+        let ping_targets = ping_targets(link, &network, options.reach)?;
         ensure!(
             !ping_targets.is_empty() || prompter == Prompter::Terminal,
             "no gateway answers ping on '{device}', so nothing would show that the bridge works; add --reach ADDRESS"
@@ -164,7 +164,7 @@ impl Bridge {
             "Making {BRIDGE}. If that cuts you off, {port} is back as it was within {seconds} seconds."
         );
         trial::prepare(&plan.change, &plan.before.commands_to_restore(&plan.port))?;
-        let tried = trial::apply()
+        let trial_result = trial::apply()
             .and_then(|()| machine::retry(SETTLE_TIME, || plan.check()))
             .and_then(|()| {
                 let is_kept = prompter != Prompter::Terminal
@@ -172,7 +172,7 @@ impl Bridge {
                 ensure!(is_kept, "you did not confirm it");
                 trial::keep()
             });
-        if let Err(error) = tried {
+        if let Err(error) = trial_result {
             trial::undo().with_context(|| format!("take the bridge back ({error:#})"))?;
             return Err(error.context("the bridge is taken back").into());
         }
@@ -199,9 +199,9 @@ impl Plan {
         match self
             .ping_targets
             .iter()
-            .find(|witness| !answers_ping(witness, BRIDGE))
+            .find(|target| !answers_ping(target, BRIDGE))
         {
-            Some(silent) => bail!("{silent} no longer answered ping"),
+            Some(silent_target) => bail!("{silent_target} no longer answered ping"),
             None => Ok(()),
         }
     }
@@ -247,31 +247,31 @@ fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
 fn ping_targets(
     port: &Link,
     network: &Network,
-    named: Option<IpAddr>,
+    reach_address: Option<IpAddr>,
 ) -> anyhow::Result<Vec<String>> {
     machine::need("ping", "iputils-ping")?;
-    if let Some(named) = named.map(|address| address.to_string()) {
+    if let Some(reach_address) = reach_address.map(|address| address.to_string()) {
         ensure!(
-            !network.has_address(&named),
-            "--reach '{named}' is this machine; name another"
+            !network.has_address(&reach_address),
+            "--reach '{reach_address}' is this machine; name another"
         );
         ensure!(
-            answers_ping(&named, &port.ifname),
-            "--reach '{named}' answers no ping on {}",
+            answers_ping(&reach_address, &port.ifname),
+            "--reach '{reach_address}' answers no ping on {}",
             port.ifname
         );
-        return Ok(vec![named]);
+        return Ok(vec![reach_address]);
     }
     let session = std::env::var("SSH_CONNECTION").unwrap_or_default();
     let client = session
         .split(' ')
         .next()
         .and_then(|address| address.parse().ok());
-    let all = network
+    let candidates = network
         .gateways(port)
         .chain(client)
         .map(|address| address.to_string());
-    Ok(all
+    Ok(candidates
         .filter(|address| !network.has_address(address) && answers_ping(address, &port.ifname))
         .collect())
 }
@@ -283,10 +283,10 @@ fn answers_ping(address: &str, device: &str) -> bool {
 /// Refuses a file that another program would write again at the next boot.
 fn check_not_generated(path: &Path, text: &str) -> anyhow::Result<()> {
     let file = path.display().to_string();
-    let by = ["netplan", "cloud-init"]
+    let generator = ["netplan", "cloud-init"]
         .into_iter()
         .find(|tool| file.contains(tool) || text.contains(tool));
-    match by.or(path.starts_with("/run").then_some("another program")) {
+    match generator.or(path.starts_with("/run").then_some("another program")) {
         Some(tool) => bail!("{tool} writes {file}"),
         None => Ok(()),
     }

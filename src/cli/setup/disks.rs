@@ -30,11 +30,11 @@ impl Disk {
             .join(name)
             .canonicalize()
             .unwrap_or_default();
-        let found = path
+        let metadata = path
             .metadata()
             .ok()
-            .filter(|found| found.file_type().is_block_device());
-        let number = found
+            .filter(|metadata| metadata.file_type().is_block_device());
+        let number = metadata
             .with_context(|| {
                 format!("'{name}' is not a disk, such as /dev/sdb; `lsblk` lists them")
             })?
@@ -70,7 +70,7 @@ impl Disk {
             }
             opened => drop(opened.with_context(|| format!("open '{path}'"))?),
         }
-        let found = machine::run(
+        let signatures = machine::run(
             "wipefs",
             &["--no-act", "--noheadings", "--output", "TYPE", path],
         )?;
@@ -78,16 +78,16 @@ impl Disk {
             !self.has_pool(),
             "'{path}' holds a pool of Palisade; name all its disks and no other, to mount it"
         );
-        if let Some(kind) = found.split_whitespace().next() {
+        if let Some(kind) = signatures.split_whitespace().next() {
             bail!(
                 "'{path}' holds data ({kind}); if you need none of it, run `wipefs --all {path}` first"
             );
         }
         ensure!(self.fact("ro") != "1", "'{path}' is read-only");
-        let [size, least] = [self.bytes(), MIN_BYTES].map(format_bytes);
+        let [size, min_size] = [self.bytes(), MIN_BYTES].map(format_bytes);
         ensure!(
             self.bytes() >= MIN_BYTES,
-            "'{path}' has {size}, and a pool needs {least}"
+            "'{path}' has {size}, and a pool needs {min_size}"
         );
         Ok(())
     }
@@ -122,7 +122,7 @@ impl Disk {
     }
 
     fn tag(&self, name: &str) -> Option<String> {
-        let found = machine::run(
+        let output = machine::run(
             "blkid",
             &[
                 "--probe",
@@ -133,10 +133,10 @@ impl Disk {
                 &self.path,
             ],
         );
-        found
+        output
             .ok()
-            .map(|found| found.trim().to_owned())
-            .filter(|found| !found.is_empty())
+            .map(|output| output.trim().to_owned())
+            .filter(|output| !output.is_empty())
     }
 
     pub(super) fn description(&self) -> String {

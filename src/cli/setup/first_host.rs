@@ -39,23 +39,27 @@ pub(super) struct Steps<'a> {
 }
 
 /// Refuses wrong options before the machine is changed.
-pub(super) fn check(given: &SetupOptions, bridge: Option<&Bridge>) -> Result<(), Failure> {
-    if let Some(range) = wanted(&given.server_addresses) {
-        let read = bridge.ok_or("they need a bridge; add --bridge-on auto".to_owned());
-        read.and_then(|bridge| answers::server_addresses(range, &bridge.subnets))
+pub(super) fn check(options: &SetupOptions, bridge: Option<&Bridge>) -> Result<(), Failure> {
+    if let Some(range) = wanted(&options.server_addresses) {
+        let required_bridge = bridge.ok_or("they need a bridge; add --bridge-on auto".to_owned());
+        required_bridge
+            .and_then(|bridge| answers::server_addresses(range, &bridge.subnets))
             .map_err(|reason| wrong("--server-addresses", &reason))?;
     }
-    for (name, value) in [("--admin", &given.admin), ("--mail-from", &given.mail_from)] {
+    for (name, value) in [
+        ("--admin", &options.admin),
+        ("--mail-from", &options.mail_from),
+    ] {
         wanted(value)
             .map(answers::email)
             .transpose()
             .map_err(|reason| wrong(name, &reason))?;
     }
-    wanted(&given.home_country)
+    wanted(&options.home_country)
         .map(super::home::country)
         .transpose()
         .map_err(|reason| wrong("--home-country", &reason))?;
-    let server = wanted(&given.mail_server)
+    let server = wanted(&options.mail_server)
         .map(answers::mail_server)
         .transpose();
     server
@@ -118,7 +122,9 @@ impl Steps<'_> {
             answers::ranges(&bridge.subnets)
         );
         let read = answers::optional(|answer| answers::server_addresses(answer, &bridge.subnets));
-        let Some((subnet, give)) = self.prompter.answer(option, &question, "none", read)? else {
+        let Some((subnet, assignable_range)) =
+            self.prompter.answer(option, &question, "none", read)?
+        else {
             return Ok(());
         };
         let form = PostServerNetwork {
@@ -126,7 +132,7 @@ impl Steps<'_> {
             range: subnet.range.to_string(),
             bridge: Some(bridge.name().to_owned()),
             gateway: Some(subnet.gateway.to_string()),
-            give: Some(give),
+            give: Some(assignable_range),
             ..PostServerNetwork::default()
         };
         send::<IgnoredAny>(self.host, "POST", "/networks", &form)?;
@@ -211,7 +217,7 @@ impl Steps<'_> {
             (Some(_), file) => Some(secret::read("mail password", file)?),
         };
         let to = first_administrator(host)?.map(|user| user.email);
-        let usual = user
+        let default_sender = user
             .iter()
             .chain(&to)
             .find(|address| address.contains('@'))
@@ -219,7 +225,7 @@ impl Steps<'_> {
         let from = prompter.answer(
             ("--mail-from", &given.mail_from),
             "Sender of the mails",
-            usual,
+            default_sender,
             answers::email,
         )?;
         let encryption = if port == SUBMISSIONS_PORT {
@@ -287,7 +293,7 @@ impl Steps<'_> {
         else {
             return Ok(());
         };
-        let is_there = |dataset: &Dataset| {
+        let uses_location = |dataset: &Dataset| {
             dataset
                 .repository
                 .as_ref()
@@ -295,7 +301,7 @@ impl Steps<'_> {
         };
         let name = match get_items::<Dataset>(host, "/datasets")?
             .into_iter()
-            .find(is_there)
+            .find(uses_location)
         {
             Some(dataset) => dataset.name,
             None => self.add_dataset(&location).map(|()| DATASET.to_owned())?,

@@ -20,28 +20,28 @@ const ZONES: &str = "/usr/share/zoneinfo/zone.tab";
 /// Sets the home country. Without the option, the user is asked only for a new cluster, and only if
 /// a country can be proposed.
 pub(super) fn take(
-    given: &SetupOptions,
+    options: &SetupOptions,
     prompter: Prompter,
     is_new: bool,
     host: &Host,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    let of_zone = || {
+    let country_of_time_zone = || {
         country_of(
             &engines::host_time_zone()?,
             &std::fs::read_to_string(ZONES).ok()?,
         )
     };
     let proposal = is_new
-        .then(of_zone)
+        .then(country_of_time_zone)
         .flatten()
         .map(|country| country.to_string());
-    let Some(usual) = given.home_country.as_ref().or(proposal.as_ref()) else {
+    let Some(default_answer) = options.home_country.as_ref().or(proposal.as_ref()) else {
         return Ok(());
     };
     if let Some(country) = get::<Home>(host, "/calls/home")?.country {
         return super::first_host::kept(
-            &given.home_country,
+            &options.home_country,
             &format!("its home country {country}"),
             "calls fraud",
         );
@@ -52,9 +52,10 @@ pub(super) fn take(
     } else {
         prompter
     };
-    let option = ("--home-country", &given.home_country);
+    let option = ("--home-country", &options.home_country);
     let question = "Country in which calls are domestic, against toll fraud";
-    let Some(country) = prompter.answer(option, question, usual, answers::optional(country))?
+    let Some(country) =
+        prompter.answer(option, question, default_answer, answers::optional(country))?
     else {
         return Ok(());
     };

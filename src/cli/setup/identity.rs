@@ -38,19 +38,19 @@ impl Identity {
     /// then becomes the device to watch.
     pub(super) fn ask(
         Arguments {
-            given,
+            given: options,
             console_port,
             ..
         }: &Arguments,
         prompter: Prompter,
         choose_bridge: impl FnOnce() -> Result<Option<String>, Failure>,
     ) -> Result<Self, Failure> {
-        let invitation = invitation(given)?;
+        let invitation = invitation(options)?;
         let cluster = match prompter {
             _ if invitation.is_some() => Cluster::Join,
-            _ if given.new => Cluster::New,
-            Prompter::Terminal if given.witness => Cluster::Join,
-            _ if given.witness => {
+            _ if options.new => Cluster::New,
+            Prompter::Terminal if options.witness => Cluster::Join,
+            _ if options.witness => {
                 return Err(Failure::Usage(
                     "a witness joins a cluster; add --join".to_owned(),
                 ));
@@ -66,67 +66,82 @@ impl Identity {
                 answers::cluster,
             )?,
         };
-        let mut present = firewall::devices().context("list the network devices")?;
-        present.sort_by_key(|device| device.name == LXC_BRIDGE);
+        let mut machine_devices = firewall::devices().context("list the network devices")?;
+        machine_devices.sort_by_key(|device| device.name == LXC_BRIDGE);
         let machine = system::machine_name().to_ascii_lowercase();
-        let usual = machine
+        let default_answer = machine
             .split('.')
             .next()
             .filter(|name| config::is_name(name))
             .unwrap_or_default();
         let name = prompter.answer(
-            ("--name", &given.name),
+            ("--name", &options.name),
             "Name of this host",
-            usual,
+            default_answer,
             answers::name,
         )?;
-        let first = present.iter().find_map(|device| device.addresses.first());
-        let usual = first.map(ToString::to_string).unwrap_or_default();
+        let first_address = machine_devices
+            .iter()
+            .find_map(|device| device.addresses.first());
+        let default_answer = first_address.map(ToString::to_string).unwrap_or_default();
         let question = "Address on which other hosts and browsers reach this host";
-        let read = |answer: &str| answers::own_address(answer, &present, *console_port);
-        let address = prompter.answer(("--address", &given.address), question, &usual, read)?;
+        let read = |answer: &str| answers::own_address(answer, &machine_devices, *console_port);
+        let address = prompter.answer(
+            ("--address", &options.address),
+            question,
+            &default_answer,
+            read,
+        )?;
         // A witness has no servers and protects nothing.
-        let (bridge, prompter) = if given.witness {
+        let (bridge, prompter) = if options.witness {
             (None, Prompter::Silent)
         } else {
             (choose_bridge()?, prompter)
         };
-        let holder = present
+        let address_device = machine_devices
             .iter()
-            .find(|device| !given.witness && device.addresses.contains(&address.ip()));
-        let usual = bridge
+            .find(|device| !options.witness && device.addresses.contains(&address.ip()));
+        let default_answer = bridge
             .clone()
-            .or(holder.map(|device| device.name.clone()))
+            .or(address_device.map(|device| device.name.clone()))
             .unwrap_or("none".to_owned());
-        let about_devices = if bridge.is_some() {
+        let devices_prompter = if bridge.is_some() {
             Prompter::Silent
         } else {
             prompter
         };
-        present.extend(bridge.map(|name| firewall::Device {
+        machine_devices.extend(bridge.map(|name| firewall::Device {
             name,
             addresses: Vec::new(),
             seen_on: Vec::new(),
         }));
         let question = "Devices on which SIP arrives (on a hypervisor: the bridge of the guests)";
-        let read = |answer: &str| answers::devices(answer, &present);
-        let devices =
-            about_devices.answer(("--devices", &given.devices), question, &usual, read)?;
+        let read = |answer: &str| answers::devices(answer, &machine_devices);
+        let devices = devices_prompter.answer(
+            ("--devices", &options.devices),
+            question,
+            &default_answer,
+            read,
+        )?;
         let question =
             "Your own networks, which this host never blocks (offices, carriers, monitoring)";
         let own_networks = prompter.answer(
-            ("--own-networks", &given.own_networks),
+            ("--own-networks", &options.own_networks),
             question,
             "none",
             answers::networks,
         )?;
         // Other hosts get this answer through the join command that the first host prints.
-        let is_asked =
+        let asks_for_backup_server =
             prompter == Prompter::Terminal && cluster == Cluster::New && machine::has("restic");
-        let about_backups = if is_asked { prompter } else { Prompter::Silent };
-        let option = ("--outside-allow", &given.outside_allow);
+        let backups_prompter = if asks_for_backup_server {
+            prompter
+        } else {
+            Prompter::Silent
+        };
+        let option = ("--outside-allow", &options.outside_allow);
         let question = "Backup server's IP address, if it is a private one";
-        let outside_allow = about_backups.answer(option, question, "none", answers::networks)?;
+        let outside_allow = backups_prompter.answer(option, question, "none", answers::networks)?;
         let host = NewHost {
             name,
             address,
@@ -134,7 +149,7 @@ impl Identity {
             plain_console: false,
             devices,
             playback: None,
-            firewall: if given.witness {
+            firewall: if options.witness {
                 FirewallSwitch::Off
             } else {
                 FirewallSwitch::On
@@ -144,7 +159,7 @@ impl Identity {
             cluster,
             invitation,
             host,
-            is_witness: given.witness,
+            is_witness: options.witness,
             own_networks,
             outside_allow,
         })
@@ -167,26 +182,26 @@ impl Identity {
 }
 
 /// Refuses options that describe another host than the one that is set up.
-pub(super) fn compare(given: &SetupOptions, config: &Config) -> Result<(), Failure> {
-    let refuse = |what: String| {
+pub(super) fn compare(options: &SetupOptions, config: &Config) -> Result<(), Failure> {
+    let refuse = |difference: String| {
         let advice = "to begin again, remove it from its cluster and purge the package";
         Err(Failure::Refused(format!(
-            "this machine is the host {} already, {what}; {advice}",
+            "this machine is the host {} already, {difference}; {advice}",
             config.name
         )))
     };
-    if let Some(name) = given.name.as_ref().filter(|name| **name != config.name) {
+    if let Some(name) = options.name.as_ref().filter(|name| **name != config.name) {
         return refuse(format!("not '{name}'"));
     }
     let listen = config.cluster.listen;
-    if let Some(address) = given
+    if let Some(address) = options
         .address
         .as_ref()
         .filter(|address| answers::address(address) != Ok(listen))
     {
         return refuse(format!("at {listen} and not at '{address}'"));
     }
-    if let Some(line) = &given.join {
+    if let Some(line) = &options.join {
         let invitation = answers::invitation(line).map_err(|reason| wrong("--join", &reason))?;
         let pem = config::text_file::read_pem(&config.cluster.ca)
             .context("read the cluster's authority")?;
@@ -196,22 +211,22 @@ pub(super) fn compare(given: &SetupOptions, config: &Config) -> Result<(), Failu
             );
         }
     }
-    for (option, value, key, present) in [
+    for (option, value, key, configured) in [
         (
             "--own-networks",
-            &given.own_networks,
+            &options.own_networks,
             "firewall.never_block",
             Vec::from_iter(&config.firewall.never_block),
         ),
         (
             "--outside-allow",
-            &given.outside_allow,
+            &options.outside_allow,
             "outside.allow",
             Vec::from_iter(&config.outside.allow),
         ),
     ] {
         let networks = Prompter::Silent.answer((option, value), "", "none", answers::networks)?;
-        if !networks.iter().all(|network| present.contains(&network)) {
+        if !networks.iter().all(|network| configured.contains(&network)) {
             eprintln!(
                 "warning: {option} is for a new host; change {key} in this one's configuration"
             );
@@ -220,12 +235,12 @@ pub(super) fn compare(given: &SetupOptions, config: &Config) -> Result<(), Failu
     Ok(())
 }
 
-fn invitation(given: &SetupOptions) -> Result<Option<Invitation>, Failure> {
-    let in_file = given
+fn invitation(options: &SetupOptions) -> Result<Option<Invitation>, Failure> {
+    let in_file = options
         .join_file
         .as_deref()
         .map(|file| secret::read("value of --join", Some(file)));
-    let line = in_file.transpose()?.or_else(|| given.join.clone());
+    let line = in_file.transpose()?.or_else(|| options.join.clone());
     line.map(|line| answers::invitation(&line).map_err(|reason| wrong("--join", &reason)))
         .transpose()
 }
@@ -237,40 +252,41 @@ fn accept(
     Invitation { via, tokens }: &Invitation,
     folder: &Path,
 ) -> Result<(), Failure> {
-    let mut last = String::new();
+    let mut last_refusal = String::new();
     for token in tokens {
         match enrol(host, is_witness, &[], *via, token, folder) {
-            Err(Failure::Refused(reason)) if reason.starts_with("token: ") => last = reason,
-            ended => return ended.map(drop),
+            Err(Failure::Refused(reason)) if reason.starts_with("token: ") => last_refusal = reason,
+            result => return result.map(drop),
         }
     }
     Err(Failure::Refused(format!(
-        "{last}: `palisade cluster token add --hosts 1` on {} prints a new line",
+        "{last_refusal}: `palisade cluster token add --hosts 1` on {} prints a new line",
         via.ip()
     )))
 }
 
 /// Writes the only host of a new cluster into `folder`.
 fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
-    let all = folder.with_extension("cluster");
+    let cluster_folder = folder.with_extension("cluster");
     let name = host.name.clone();
     let cluster = NewCluster {
         id: ClusterId::new(system::random()?),
         hosts: vec![host],
     };
-    provision::provision(&cluster, &all)?;
-    let moved = fs::rename(all.join(name), folder).and_then(|()| fs::remove_dir_all(&all));
+    provision::provision(&cluster, &cluster_folder)?;
+    let moved = fs::rename(cluster_folder.join(name), folder)
+        .and_then(|()| fs::remove_dir_all(&cluster_folder));
     Ok(moved.with_context(|| format!("write {}", folder.display()))?)
 }
 
 /// Joins a cluster, and writes the host's files into `folder`. The user can correct a refused name,
 /// token or address.
 fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failure> {
-    let mut usual = String::new();
+    let mut default_address = String::new();
     for _ in 0..MAX_TRIES {
         let via = ask(
             "Address of any host of the cluster",
-            &usual,
+            &default_address,
             answers::address,
         )?;
         match enrol(&host, is_witness, &[], via, &ask_for_token()?, folder) {
@@ -279,7 +295,7 @@ fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failur
             Err(failure) if folder.exists() => return Err(failure),
             Err(failure) => failure.print(),
         }
-        usual = via.to_string();
+        default_address = via.to_string();
         host.name = ask("Name of this host", &host.name, answers::name)?;
     }
     Err(too_many())

@@ -19,10 +19,10 @@ pub(super) const UNITS: &str = "/etc/systemd/system";
 pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(300);
 
-pub(super) fn output(program: &str, words: &[&str]) -> anyhow::Result<Output> {
+pub(super) fn output(program: &str, arguments: &[&str]) -> anyhow::Result<Output> {
     let mut command = Command::new(program);
     command
-        .args(words)
+        .args(arguments)
         .env("PATH", PATH)
         .env("LC_ALL", "C")
         .output()
@@ -30,23 +30,23 @@ pub(super) fn output(program: &str, words: &[&str]) -> anyhow::Result<Output> {
 }
 
 /// Runs a tool and returns its output, or fails with its error message.
-pub(super) fn run(program: &str, words: &[&str]) -> anyhow::Result<String> {
+pub(super) fn run(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
     let Output {
         status,
         stdout,
         stderr,
-    } = output(program, words)?;
+    } = output(program, arguments)?;
     ensure!(
         status.success(),
         "{program} {}: {}",
-        words.join(" "),
+        arguments.join(" "),
         String::from_utf8_lossy(&stderr).trim()
     );
     Ok(String::from_utf8_lossy(&stdout).into_owned())
 }
 
-pub(super) fn succeeds(program: &str, words: &[&str]) -> bool {
-    run(program, words).is_ok()
+pub(super) fn succeeds(program: &str, arguments: &[&str]) -> bool {
+    run(program, arguments).is_ok()
 }
 
 pub(super) fn has(program: &str) -> bool {
@@ -117,12 +117,12 @@ pub(super) fn lock() -> Result<File, Failure> {
 }
 
 /// Repeats an attempt until it succeeds or the time is over.
-pub(super) fn retry<T, E>(time: Duration, attempt: impl Fn() -> Result<T, E>) -> Result<T, E> {
-    let begun = Instant::now();
+pub(super) fn retry<T, E>(timeout: Duration, attempt: impl Fn() -> Result<T, E>) -> Result<T, E> {
+    let started_at = Instant::now();
     loop {
         match attempt() {
-            Err(_) if begun.elapsed() < time => std::thread::sleep(PAUSE),
-            ended => return ended,
+            Err(_) if started_at.elapsed() < timeout => std::thread::sleep(PAUSE),
+            result => return result,
         }
     }
 }

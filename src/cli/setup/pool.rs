@@ -38,12 +38,12 @@ pub(super) enum Disks {
     Ours(Vec<Disk>),
 }
 
-pub(super) fn choose(given: &SetupOptions, prompter: Prompter) -> Result<Disks, Failure> {
-    let ours = ours();
-    if given.erase_disks.is_none() && !ours.is_empty() {
-        return Ok(Disks::Ours(ours));
+pub(super) fn choose(options: &SetupOptions, prompter: Prompter) -> Result<Disks, Failure> {
+    let own_disks = ours();
+    if options.erase_disks.is_none() && !own_disks.is_empty() {
+        return Ok(Disks::Ours(own_disks));
     }
-    if prompter.asks(&given.erase_disks) {
+    if prompter.asks(&options.erase_disks) {
         if !machine::can_run_servers() {
             return Ok(Disks::None);
         }
@@ -58,17 +58,17 @@ pub(super) fn choose(given: &SetupOptions, prompter: Prompter) -> Result<Disks, 
             eprintln!("  {}", plain(disk.description().trim_end()));
         }
     }
-    let read = |answer: &str| read(answer, &ours).map_err(|error| format!("{error:#}"));
+    let read = |answer: &str| read(answer, &own_disks).map_err(|error| format!("{error:#}"));
     let question = "Disks to ERASE for the servers (type their names)";
     prompter.answer(
-        ("--erase-disks", &given.erase_disks),
+        ("--erase-disks", &options.erase_disks),
         question,
         "none",
         read,
     )
 }
 
-fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
+fn read(answer: &str, own_disks: &[Disk]) -> anyhow::Result<Disks> {
     let mut disks = Vec::new();
     for name in answers::items(answer) {
         let disk = Disk::named(name)?;
@@ -81,13 +81,13 @@ fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
     if disks.is_empty() {
         return Ok(Disks::None);
     }
-    if disks.iter().all(|disk| ours.contains(disk)) {
+    if disks.iter().all(|disk| own_disks.contains(disk)) {
         return Ok(Disks::Ours(disks));
     }
     ensure!(
-        ours.is_empty(),
+        own_disks.is_empty(),
         "{MOUNT} is on {} already, not on '{answer}'",
-        paths(ours).join(" and ")
+        paths(own_disks).join(" and ")
     );
     let has_pool = disks.iter().all(Disk::has_pool) && common_uuid(&disks).is_some();
     if !has_pool {
@@ -123,13 +123,13 @@ fn common_uuid(disks: &[Disk]) -> Option<String> {
 /// Gives a host its first pool. `chosen` is `None` if the disks have not been chosen yet.
 pub(super) fn make(
     chosen: Option<Disks>,
-    given: &SetupOptions,
+    options: &SetupOptions,
     host: &Host,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
     if let Some(pool) = of(host)? {
-        if wanted(&given.erase_disks).is_some()
-            && matches!(choose(given, Prompter::Silent)?, Disks::ToErase(_))
+        if wanted(&options.erase_disks).is_some()
+            && matches!(choose(options, Prompter::Silent)?, Disks::ToErase(_))
         {
             let advice = "`palisade storage init` adds another";
             return Err(Failure::Refused(format!(
@@ -139,7 +139,7 @@ pub(super) fn make(
         }
         return Ok(());
     }
-    let disks = match chosen.map_or_else(|| choose(given, Prompter::of(given)), Ok)? {
+    let disks = match chosen.map_or_else(|| choose(options, Prompter::of(options)), Ok)? {
         Disks::None => {
             println!(
                 "This host has no pool, so it runs no servers; `palisade storage init` makes one."
@@ -171,12 +171,12 @@ pub(super) fn make(
     if has_data {
         let advice =
             format!("`palisade storage adopt --path {POOL}` takes it in, with its servers");
-        let found =
+        let message =
             format!("the disks hold the pool of an earlier host, and are mounted now; {advice}");
-        if wanted(&given.erase_disks).is_some() {
-            return Err(Failure::Refused(found));
+        if wanted(&options.erase_disks).is_some() {
+            return Err(Failure::Refused(message));
         }
-        println!("{found}");
+        println!("{message}");
         return Ok(());
     }
     wait_until_heard(host)?;
@@ -197,16 +197,16 @@ pub(super) fn make(
 /// the log, and then gets no task.
 fn wait_until_heard(host: &Host) -> Result<(), Failure> {
     ensure_engine_service_runs(&host.load()?)?;
-    let unheard = "the cluster does not hear this host, or it is sensor-only";
+    let error_text = "the cluster does not hear this host, or it is sensor-only";
     machine::retry(machine::READY_TIMEOUT, || {
-        Ok(storage(host)?.active.then_some(()).context(unheard)?)
+        Ok(storage(host)?.active.then_some(()).context(error_text)?)
     })
 }
 
 fn wait_until_listed(host: &Host) -> Result<(), Failure> {
-    let unlisted = "the cluster does not list the pool; see `palisade storage list`";
+    let error_text = "the cluster does not list the pool; see `palisade storage list`";
     machine::retry(machine::READY_TIMEOUT, || {
-        Ok(of(host)?.map(drop).context(unlisted)?)
+        Ok(of(host)?.map(drop).context(error_text)?)
     })
 }
 
@@ -218,8 +218,8 @@ pub(super) fn of(host: &Host) -> Result<Option<Pool>, Failure> {
 /// What the cluster's log says of the host on this machine.
 fn storage(host: &Host) -> Result<HostStorage, Failure> {
     let name = host.load()?.name;
-    let all = get_items::<HostStorage>(host, "/storage")?;
-    Ok(all
+    let hosts = get_items::<HostStorage>(host, "/storage")?;
+    Ok(hosts
         .into_iter()
         .find(|row| row.host.name == name)
         .unwrap_or_default())
@@ -230,11 +230,11 @@ fn format(disks: &[Disk]) -> anyhow::Result<()> {
     disks.iter().try_for_each(Disk::check_unused)?;
     let uuid = uuid(system::random()?);
     machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
-    let mut words = vec!["--quiet", "--label", POOL_LABEL, "--uuid", &uuid];
+    let mut arguments = vec!["--quiet", "--label", POOL_LABEL, "--uuid", &uuid];
     if disks.len() > 1 {
-        words.extend(["--data", "raid1", "--metadata", "raid1"]);
+        arguments.extend(["--data", "raid1", "--metadata", "raid1"]);
     }
-    machine::run("mkfs.btrfs", &[words, paths(disks)].concat()).map(drop)
+    machine::run("mkfs.btrfs", &[arguments, paths(disks)].concat()).map(drop)
 }
 
 fn mount(disks: &[Disk]) -> anyhow::Result<()> {

@@ -32,10 +32,10 @@ pub(super) enum Prompter {
 pub(super) type Flag<'a> = (&'a str, &'a Option<String>);
 
 impl Prompter {
-    pub(super) fn of(given: &SetupOptions) -> Self {
-        if io::stdin().is_terminal() && !given.no_questions {
+    pub(super) fn of(options: &SetupOptions) -> Self {
+        if io::stdin().is_terminal() && !options.no_questions {
             Self::Terminal
-        } else if *given == SetupOptions::default() {
+        } else if *options == SetupOptions::default() {
             Self::Piped
         } else {
             Self::Silent
@@ -51,14 +51,15 @@ impl Prompter {
         self,
         flag: Flag<'_>,
         question: &str,
-        usual: &str,
+        default_answer: &str,
         read: impl Fn(&str) -> Result<T, String>,
     ) -> Result<T, Failure> {
         let (name, value) = flag;
         if self.asks(value) {
-            return ask(question, usual, read);
+            return ask(question, default_answer, read);
         }
-        read(value.as_deref().unwrap_or(usual).trim()).map_err(|reason| wrong(name, &reason))
+        read(value.as_deref().unwrap_or(default_answer).trim())
+            .map_err(|reason| wrong(name, &reason))
     }
 }
 
@@ -66,16 +67,16 @@ pub(super) fn wrong(option: &str, reason: &str) -> Failure {
     Failure::Usage(format!("{option}: {}", plain(reason)))
 }
 
-/// Asks until `read` accepts the answer. An empty answer stands for `usual`.
+/// Asks until `read` accepts the answer. An empty answer stands for `default_answer`.
 pub(super) fn ask<T>(
     question: &str,
-    usual: &str,
+    default_answer: &str,
     read: impl Fn(&str) -> Result<T, String>,
 ) -> Result<T, Failure> {
-    let hint = if usual.is_empty() {
+    let hint = if default_answer.is_empty() {
         String::new()
     } else {
-        format!(" [{usual}]")
+        format!(" [{default_answer}]")
     };
     for _ in 0..MAX_TRIES {
         eprint!("{question}{hint}: ");
@@ -83,7 +84,7 @@ pub(super) fn ask<T>(
         match read(
             Some(line.trim())
                 .filter(|answer| !answer.is_empty())
-                .unwrap_or(usual),
+                .unwrap_or(default_answer),
         ) {
             Ok(answer) => return Ok(answer),
             Err(reason) => eprintln!("{}", plain(&reason)),
@@ -94,11 +95,11 @@ pub(super) fn ask<T>(
 
 /// Whether the user confirms in time. Input that was typed ahead is discarded, since it proves
 /// nothing.
-pub(super) fn is_confirmed(question: &str, within: Duration) -> bool {
+pub(super) fn is_confirmed(question: &str, timeout: Duration) -> bool {
     let stdin = io::stdin();
     let _ = tcflush(&stdin, QueueSelector::IFlush);
     eprint!("{question} [yes]: ");
-    let time = Timespec::try_from(within).unwrap_or_default();
+    let time = Timespec::try_from(timeout).unwrap_or_default();
     if poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&time)) != Ok(1) {
         eprintln!();
         return false;

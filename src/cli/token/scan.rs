@@ -39,14 +39,14 @@ struct Found<'a> {
 }
 
 pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure> {
-    let mut left: Vec<PathBuf> = paths.iter().rev().cloned().collect();
-    let mut found = 0_u64;
-    let mut unread = 0_u64;
-    while let Some(path) = left.pop() {
+    let mut pending_paths: Vec<PathBuf> = paths.iter().rev().cloned().collect();
+    let mut token_count = 0_u64;
+    let mut unreadable_count = 0_u64;
+    while let Some(path) = pending_paths.pop() {
         let name = path.to_string_lossy();
         // A closed pipe must not turn a finding into success.
         let report = |line, id: ApiTokenId| {
-            found += 1;
+            token_count += 1;
             match format {
                 Format::Text => try_line(format_args!("{}:{line}: token {id}", plain(&name))),
                 Format::Json => output::try_item(&Found {
@@ -59,25 +59,25 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
         let read = if name == "-" {
             search(io::stdin(), report)
         } else if path.is_dir() {
-            contents(&path).map(|paths| left.extend(paths.into_iter().rev()))
+            contents(&path).map(|paths| pending_paths.extend(paths.into_iter().rev()))
         } else {
             File::open(&path).and_then(|file| search(file, report))
         };
         if let Err(error) = read {
-            unread += 1;
+            unreadable_count += 1;
             eprintln!("cannot read {}: {error}", plain(&name));
         }
     }
-    match (found, unread) {
+    match (token_count, unreadable_count) {
         (0, 0) => eprintln!("no tokens found"),
         (0, _) => {
             return Err(Failure::Usage(format!(
-                "paths that could not be read: {unread}"
+                "paths that could not be read: {unreadable_count}"
             )));
         }
         _ => {
             return Err(anyhow!(
-                "tokens found: {found}; revoke each with `palisade token remove ID`"
+                "tokens found: {token_count}; revoke each with `palisade token remove ID`"
             )
             .into());
         }
@@ -107,17 +107,17 @@ fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::
     let mut line = 1;
     while input.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)? > 0 {
         bytes.retain(|byte| *byte != 0);
-        let mut last = 0;
+        let mut last_line_length = 0;
         for (index, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
             line += u64::from(index > 0);
             for id in api_types::token_text::find_tokens(text) {
                 report(line, id);
             }
-            last = text.len();
+            last_line_length = text.len();
         }
         // Keep the end of the last line, which may begin a token but is too short to hold a whole
         // one.
-        bytes.drain(..bytes.len() - last.min(TOKEN_BYTES - 1));
+        bytes.drain(..bytes.len() - last_line_length.min(TOKEN_BYTES - 1));
     }
     Ok(())
 }

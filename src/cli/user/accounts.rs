@@ -235,8 +235,8 @@ fn edit(
 }
 
 impl User {
-    fn path(&self, below: &str) -> String {
-        format!("/users/{}{below}", escaped(&self.email))
+    fn path(&self, suffix: &str) -> String {
+        format!("/users/{}{suffix}", escaped(&self.email))
     }
 
     fn change(&self, body: &PutUser) -> Result<UserWritten, Failure> {
@@ -252,8 +252,8 @@ impl User {
         Ok(())
     }
 
-    fn delete(&self, below: &str, state: &str) -> Result<(), Failure> {
-        requests::send_empty::<Written>(&self.host, "DELETE", &self.path(below))?;
+    fn delete(&self, suffix: &str, state: &str) -> Result<(), Failure> {
+        requests::send_empty::<Written>(&self.host, "DELETE", &self.path(suffix))?;
         self.report(state);
         Ok(())
     }
@@ -279,7 +279,7 @@ impl User {
         let email = &self.email;
         let until = or_never(Some(&link.expires_at));
         output::set("mailed", &matches!(mailed, Some(Ok(()))));
-        let news = match mailed {
+        let mail_status = match mailed {
             Some(Ok(())) => format!("This link is being mailed to {email}"),
             Some(Err(Failure::Refused(why))) => {
                 format!("Send this link to {email}; no mail was sent ({why})")
@@ -289,7 +289,7 @@ impl User {
             }
             None => format!("Send this link to {email}; no mail was sent"),
         };
-        eprintln!("{news}. It sets the password, once, until {until}:");
+        eprintln!("{mail_status}. It sets the password, once, until {until}:");
         let url = format!("{}{}", self.host.client()?.console_url(), link.path);
         output::set("url", &url);
         print::secret(format_args!("{url}"));

@@ -48,9 +48,9 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     fn has_proof(&self) -> bool {
-        let is_plain =
+        let is_records_only =
             self.records || self.follow || self.pseudonymise || self.search.is_filtered();
-        self.format == Format::Jsonl && !is_plain && !output::is_array()
+        self.format == Format::Jsonl && !is_records_only && !output::is_array()
     }
 }
 
@@ -102,25 +102,25 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn may_prove(host: &Host) -> Result<bool, Failure> {
-    let has_all = requests::get::<Me>(host, "/me")?.all_customers;
-    if !has_all {
+    let has_all_customers = requests::get::<Me>(host, "/me")?.all_customers;
+    if !has_all_customers {
         eprintln!(
             "these are the records of your customers; their proof needs a user with all customers"
         );
     }
-    Ok(has_all)
+    Ok(has_all_customers)
 }
 
 fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let view = LogView::open(&StdDisk, data)
         .with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(&StdDisk, data, &view)?;
-    let survey = LogSummary::of(&log)?;
+    let summary = LogSummary::of(&log)?;
     let mut query = arguments.search.query(LogIndex::new(arguments.from));
-    query.keep_since(kept_since(survey.days, now()));
-    query.filter.recovered_at = survey.recovered_at;
+    query.keep_since(kept_since(summary.days, now()));
+    query.filter.recovered_at = summary.recovered_at;
     if arguments.has_proof() {
-        let sealed = audit::prove(&log, &survey, &query, &mut BufWriter::new(Lines))?.sealed;
+        let sealed = audit::prove(&log, &summary, &query, &mut BufWriter::new(Lines))?.sealed;
         if sealed < log.last().min(query.upto) {
             eprintln!(
                 "entries from {} on are not sealed yet; the export marks them",
@@ -138,17 +138,12 @@ fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let mut index = Index::default();
     Lines.write_all(api::audit::heading(format).as_bytes())?;
     loop {
-        let found = index.find(&log, &query, &survey.hosts)?;
+        let page = index.find(&log, &query, &summary.hosts)?;
         Lines.write_all(
-            api::audit::lines(
-                format,
-                found.records,
-                found.sealed_upto,
-                pseudonyms.as_ref(),
-            )
-            .as_bytes(),
+            api::audit::lines(format, page.records, page.sealed_upto, pseudonyms.as_ref())
+                .as_bytes(),
         )?;
-        let Some(next) = found.next else {
+        let Some(next) = page.next else {
             return Ok(());
         };
         query.from = next;

@@ -43,21 +43,25 @@ pub(super) fn run(
         host,
     }: &Arguments,
 ) -> Result<(), Failure> {
-    let is_glance = *format == Format::Text && !search.has_beginning();
-    let limit = limit.unwrap_or(if is_glance { USUAL_LIMIT } else { u64::MAX });
+    let has_default_limit = *format == Format::Text && !search.has_beginning();
+    let limit = limit.unwrap_or(if has_default_limit {
+        USUAL_LIMIT
+    } else {
+        u64::MAX
+    });
     let mut search = search.clone();
-    let mut shown = 0;
+    let mut printed_count = 0;
     loop {
         let path = format!(
             "/audit?{}&per={}",
             search.parameters(),
-            PAGE.min(limit - shown)
+            PAGE.min(limit - printed_count)
         );
         let page: AuditRecordList<Received<AuditRecord>> = requests::get(host, &path)?;
         for record in &page.items {
             match format {
                 Format::Json => output::item(record),
-                Format::Text if shown == 0 => {
+                Format::Text if printed_count == 0 => {
                     println!(
                         "{}\n{}",
                         columns(["SEQ", "TIME", "RESULT", "ACTION", "WHO", "WHAT"]),
@@ -66,15 +70,15 @@ pub(super) fn run(
                 }
                 Format::Text => println!("{}", row(record)),
             }
-            shown += 1;
+            printed_count += 1;
         }
         match page.next {
-            Some(next) if shown < limit => {
+            Some(next) if printed_count < limit => {
                 search.until = Some(Until::Index(LogIndex::new(next)));
                 continue;
             }
             Some(next) => eprintln!("for older records add --until {next}, or a higher --limit"),
-            None if shown == 0 => eprintln!("no record matches"),
+            None if printed_count == 0 => eprintln!("no record matches"),
             None => {}
         }
         return Ok(());
@@ -167,10 +171,10 @@ fn change(
 }
 
 fn listed(items: impl Iterator<Item = String>) -> String {
-    let mut all = Vec::from_iter(items);
-    if all.len() > MAX_SHOWN {
-        let more = all.drain(MAX_SHOWN..).len();
-        all.push(format!("{more} more"));
+    let mut texts = Vec::from_iter(items);
+    if texts.len() > MAX_SHOWN {
+        let more = texts.drain(MAX_SHOWN..).len();
+        texts.push(format!("{more} more"));
     }
-    all.join("; ")
+    texts.join("; ")
 }

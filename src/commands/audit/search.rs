@@ -42,7 +42,7 @@ impl Search {
     pub(super) fn is_filtered(&self) -> bool {
         [&self.search_terms, &self.user, &self.customer, &self.result]
             .iter()
-            .any(|candidate| candidate.is_some())
+            .any(|filter| filter.is_some())
             || self.no_automatic
     }
 
@@ -54,7 +54,7 @@ impl Search {
     /// The search as query parameters of the API.
     pub(super) fn parameters(&self) -> String {
         let [since, until] =
-            [self.since, self.until].map(|place| place.map(|place| place.to_string()));
+            [self.since, self.until].map(|position| position.map(|position| position.to_string()));
         let mut text = format!("automatic={}", !self.no_automatic);
         for (name, value) in [
             ("q", &self.search_terms),

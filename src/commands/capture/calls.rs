@@ -15,8 +15,8 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     let unreadable = |error| Failure::Usage(format!("{error:#}; give a pcap or pcapng file"));
     let mut file = Recording::open(path).map_err(unreadable)?;
     let mut tap = Tap::default();
-    let mut found = CapturedCalls::default();
-    let mut unjudged = SkippedPackets::default();
+    let mut captured_calls = CapturedCalls::default();
+    let mut skipped_packets = SkippedPackets::default();
     let mut rows = Vec::new();
     let mut report = |calls: Vec<CallRecord>| match format {
         Format::Json => {
@@ -31,25 +31,25 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     };
     let mut play = || -> anyhow::Result<()> {
         while let Some(frame) = file.next().transpose()? {
-            unjudged.count(&frame);
-            tap.frame(&frame, &mut |packet| report(found.take(packet)));
+            skipped_packets.count(&frame);
+            tap.frame(&frame, &mut |packet| report(captured_calls.take(packet)));
         }
         Ok(())
     };
     let played = play();
-    report(found.end());
+    report(captured_calls.end());
     if format == Format::Text {
         rows.sort_by(|one, other| one.id.cmp(&other.id));
         CALL_TABLE.print_text(&rows);
     }
     let gaps = [
-        (unjudged.cut, "were cut when they were recorded"),
+        (skipped_packets.cut, "were cut when they were recorded"),
         (
-            unjudged.of_unknown_link,
+            skipped_packets.of_unknown_link,
             "have a link type that is not supported",
         ),
         (
-            found.skipped,
+            captured_calls.skipped,
             "are beyond the limits of systems and streams",
         ),
     ];

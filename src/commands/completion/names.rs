@@ -101,26 +101,27 @@ fn host(words: &[OsString]) -> Option<Host> {
         Some(_) | None => vec![word],
     }));
     let pairs = words.iter().zip(words.iter().skip(1));
-    let given = pairs.filter(|(option, _)| HOST_OPTIONS.contains(&option.as_str()));
-    let given = given.flat_map(|(option, value)| [option.clone(), expanded(value)]);
+    let host_arguments = pairs.filter(|(option, _)| HOST_OPTIONS.contains(&option.as_str()));
+    let host_arguments =
+        host_arguments.flat_map(|(option, value)| [option.clone(), expanded(value)]);
     let command = Host::augment_args(Command::new("palisade").no_binary_name(true));
-    Host::from_arg_matches(&command.try_get_matches_from(given).ok()?).ok()
+    Host::from_arg_matches(&command.try_get_matches_from(host_arguments).ok()?).ok()
 }
 
 /// A typed value without its quotes, and with the home folder for `~`.
-fn expanded(typed: &str) -> String {
-    match typed.strip_prefix("~/").zip(std::env::var("HOME").ok()) {
+fn expanded(value: &str) -> String {
+    match value.strip_prefix("~/").zip(std::env::var("HOME").ok()) {
         Some((rest, home)) => format!("{home}/{rest}"),
-        None => typed.trim_matches(['"', '\'']).to_owned(),
+        None => value.trim_matches(['"', '\'']).to_owned(),
     }
 }
 
 fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
-    let jobs = |of: ScheduleKind| {
-        let all = get::<List<Schedule>>(host, "/schedules")?.items;
-        Ok(all
+    let jobs = |job_kind: ScheduleKind| {
+        let schedules = get::<List<Schedule>>(host, "/schedules")?.items;
+        Ok(schedules
             .into_iter()
-            .filter(|job| job.kind == of)
+            .filter(|job| job.kind == job_kind)
             .map(|job| job.name)
             .collect())
     };

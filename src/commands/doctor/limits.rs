@@ -10,18 +10,19 @@ const WANTED: &str = include_str!("../../../packaging/60-palisade.conf");
 pub(super) fn finding(read: impl Fn(&str) -> Option<String>) -> Finding {
     let too_low = |line: &str| {
         let (name, wanted) = line.trim_start_matches('-').split_once(" = ")?;
-        let is: u64 = read(&name.replace('.', "/"))?.trim().parse().ok()?;
-        (is < wanted.parse().ok()?).then(|| format!("{name} is {is}, and should be {wanted}"))
+        let actual: u64 = read(&name.replace('.', "/"))?.trim().parse().ok()?;
+        (actual < wanted.parse().ok()?)
+            .then(|| format!("{name} is {actual}, and should be {wanted}"))
     };
-    let low = Vec::from_iter(WANTED.lines().filter_map(too_low)).join("; ");
-    let (health, detail) = match low.is_empty() {
+    let low_limits = Vec::from_iter(WANTED.lines().filter_map(too_low)).join("; ");
+    let (health, detail) = match low_limits.is_empty() {
         true => (
             Health::Good,
             "the kernel's limits are enough for 300 servers".to_owned(),
         ),
         false => (
             Health::Limited,
-            format!("{low}. With the package installed, `sysctl --system` raises them"),
+            format!("{low_limits}. With the package installed, `sysctl --system` raises them"),
         ),
     };
     Finding {

@@ -47,7 +47,7 @@ fn process(process: &Process) -> Finding {
         seccomp,
         landlock,
     } = process;
-    let kept = if capabilities.is_empty() {
+    let capability_list = if capabilities.is_empty() {
         "no capabilities".to_owned()
     } else {
         capabilities.join(", ")
@@ -68,7 +68,7 @@ fn process(process: &Process) -> Finding {
             Health::Good
         },
         detail: format!(
-            "{name} ({id}): {kept}; {}",
+            "{name} ({id}): {capability_list}; {}",
             guards.collect::<Vec<_>>().join(", ")
         ),
     }
@@ -87,14 +87,14 @@ mod tests {
             seccomp: Guard::InForce,
             landlock,
         };
-        let said =
+        let findings =
             [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process(&view(guard)));
         assert_eq!(
-            said.each_ref().map(|line| line.health),
+            findings.each_ref().map(|line| line.health),
             [Health::Good, Health::Limited, Health::Good]
         );
         assert_eq!(
-            said[1].detail,
+            findings[1].detail,
             "sensor eth0 (7): no capabilities; seccomp, no Landlock"
         );
         assert_eq!(

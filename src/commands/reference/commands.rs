@@ -53,8 +53,8 @@ fn list_commands(command: &Command, text: &mut String) {
             command.get_about().unwrap()
         ));
     }
-    for below in subcommands(command) {
-        list_commands(below, text);
+    for subcommand in subcommands(command) {
+        list_commands(subcommand, text);
     }
 }
 
@@ -84,7 +84,11 @@ fn write_sections(command: &mut Command, text: &mut String) {
         };
         let rows = command.get_arguments().filter(is_own).map(row);
         let rows: String = rows
-            .filter(|row| !USUAL_ROWS.iter().any(|usual| row.starts_with(usual)))
+            .filter(|row| {
+                !USUAL_ROWS
+                    .iter()
+                    .any(|common_row| row.starts_with(common_row))
+            })
             .collect();
         if !rows.is_empty() {
             text.push_str(&format!("\n| argument | meaning |\n|---|---|\n{rows}"));
@@ -92,11 +96,11 @@ fn write_sections(command: &mut Command, text: &mut String) {
         let examples = help::examples(command, name.trim_start_matches("palisade ")).join("\n");
         text.push_str(&format!("\nFor example:\n\n```\n{examples}\n```\n"));
     }
-    for below in command
+    for subcommand in command
         .get_subcommands_mut()
-        .filter(|below| is_listed(below))
+        .filter(|subcommand| is_listed(subcommand))
     {
-        write_sections(below, text);
+        write_sections(subcommand, text);
     }
 }
 

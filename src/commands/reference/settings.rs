@@ -46,15 +46,15 @@ fn settings() -> String {
 
 /// The bounds of a number or of a list; empty if the schema has none.
 fn range(schema: &Value) -> String {
-    if let Some(most) = schema.get("maximum") {
-        return format!("{} to {most}", schema["minimum"]);
+    if let Some(maximum) = schema.get("maximum") {
+        return format!("{} to {maximum}", schema["minimum"]);
     }
-    let Some(most_items) = schema.get("maxItems") else {
+    let Some(max_items) = schema.get("maxItems") else {
         return String::new();
     };
     match range(&schema["items"]).as_str() {
-        "" => format!("up to {most_items} values"),
-        each => format!("up to {most_items} values of {each}"),
+        "" => format!("up to {max_items} values"),
+        item_range => format!("up to {max_items} values of {item_range}"),
     }
 }
 

@@ -103,8 +103,8 @@ mod tests {
     #[test]
     fn an_account_is_one_plain_name() {
         assert_eq!(account("ada.l-1").as_deref(), Ok("ada.l-1"));
-        for wrong in ["", "*", "root ada", "root\nPort 22", "-x", "root@10.0.0.1"] {
-            account(wrong).unwrap_err();
+        for name in ["", "*", "root ada", "root\nPort 22", "-x", "root@10.0.0.1"] {
+            account(name).unwrap_err();
         }
     }
 }

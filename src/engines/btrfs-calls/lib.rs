@@ -108,6 +108,7 @@ pub struct Child {
 pub fn describe(file: &File) -> io::Result<Subvolume> {
     let info = Argument::<504>::with(&[]).call::<GET_SUBVOL_INFO>(file)?;
     let uuid = |offset| Some(info.bytes(offset)).filter(|uuid| *uuid != [0; 16]);
+    // The offsets are those of `struct btrfs_ioctl_get_subvol_info_args`.
     Ok(Subvolume {
         id: info.number(0),
         is_read_only: info.number(288) & 1 != 0,
@@ -160,44 +161,44 @@ pub fn delete(path: &Path) -> io::Result<()> {
         .map(drop)
 }
 
-/// Lists up to `most` subvolumes that are nested directly in `parent`. `pool` is any file of the
+/// Lists up to `limit` subvolumes that are nested directly in `parent`. `pool` is any file of the
 /// file system.
-pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>> {
+pub fn children(pool: &File, parent: u64, limit: usize) -> io::Result<Vec<Child>> {
     /// The sizes of the search key and of the header of each found item, in bytes.
     const KEY: usize = 104;
     const HEAD: usize = 32;
     let mut found = Vec::<Child>::new();
-    while found.len() < most {
-        let first = found.last().map_or(0, |last| last.id.saturating_add(1));
+    while found.len() < limit {
+        let first_id = found.last().map_or(0, |last| last.id.saturating_add(1));
         let bounds =
-            [ROOT_TREE, parent, parent, first, u64::MAX, 0, u64::MAX].map(u64::to_ne_bytes);
+            [ROOT_TREE, parent, parent, first_id, u64::MAX, 0, u64::MAX].map(u64::to_ne_bytes);
         let types = [ROOT_REF, ROOT_REF, u32::MAX].map(u32::to_ne_bytes);
         let fields = [(0, bounds.as_flattened()), (56, types.as_flattened())];
         let answer = Argument::<PAGE>::with(&fields).call::<TREE_SEARCH>(pool)?;
         let count = u32::from_ne_bytes(answer.bytes(64));
-        let mut head = KEY;
+        let mut header_offset = KEY;
         if count == 0 {
             break;
         }
         for _ in 0..count {
             // An item has its on-disk layout: the folder's inode, an index, the length of the name.
-            let item = head + HEAD;
-            let length = u32::from_ne_bytes(answer.bytes(head + 28)) as usize;
+            let item_offset = header_offset + HEAD;
+            let length = u32::from_ne_bytes(answer.bytes(header_offset + 28)) as usize;
             let name = answer
                 .0
-                .get(item + 18..item + length)
+                .get(item_offset + 18..item_offset + length)
                 .ok_or(ErrorKind::InvalidData)?;
-            let id = answer.number(head + 16);
-            let folder = u64::from_le_bytes(answer.bytes(item));
+            let id = answer.number(header_offset + 16);
+            let folder = u64::from_le_bytes(answer.bytes(item_offset));
             found.push(Child {
                 id,
                 folder,
                 name: OsStr::from_bytes(name).into(),
             });
-            head = item + length;
+            header_offset = item_offset + length;
         }
     }
-    found.truncate(most);
+    found.truncate(limit);
     Ok(found)
 }
 

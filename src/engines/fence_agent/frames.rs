@@ -54,8 +54,8 @@ pub(crate) struct Wire<'a> {
 
 /// The MAC address of a host's probe port. It is stable, since some switches count addresses.
 pub(super) fn probe_mac(key: FenceKey, host: HostId, network: &str) -> Mac {
-    let named = [&key.0[..], &host.get().to_le_bytes(), network.as_bytes()].concat();
-    let [a, b, c, d, e, ..] = *blake3::hash(&named).as_bytes();
+    let hash_input = [&key.0[..], &host.get().to_le_bytes(), network.as_bytes()].concat();
+    let [a, b, c, d, e, ..] = *blake3::hash(&hash_input).as_bytes();
     Mac([0x02, a, b, c, d, e])
 }
 
@@ -114,7 +114,7 @@ impl Wire<'_> {
                 let entries = Vec::from_iter(doubters.iter().map(entry));
                 entries
                     .chunks(MAX_ENTRIES)
-                    .map(|some| self.notice(kind, HostId::default(), some))
+                    .map(|chunk| self.notice(kind, HostId::default(), chunk))
                     .collect()
             }
             Frame::Loop => LOOP_PORTS
@@ -126,7 +126,7 @@ impl Wire<'_> {
             }
             Frame::Notice(kind, host, servers) => servers
                 .chunks(MAX_ENTRIES)
-                .map(|some| self.notice(*kind as u8, *host, some))
+                .map(|chunk| self.notice(*kind as u8, *host, chunk))
                 .collect(),
         }
     }
@@ -203,7 +203,7 @@ impl Wire<'_> {
         let ([kind, count, ..], rest) = payload.strip_prefix(&MAGIC)?.split_first_chunk::<4>()?;
         let (host, entries) = rest.split_first_chunk::<8>()?;
         let host = u64::from_le_bytes(*host);
-        let signed = |entry: &[u8]| {
+        let verify_entry = |entry: &[u8]| {
             let (server, rest) = entry.split_first_chunk::<16>()?;
             let (epoch, signature) = rest.split_first_chunk::<8>()?;
             let epoch = u64::from_le_bytes(*epoch);
@@ -214,9 +214,9 @@ impl Wire<'_> {
             .chunks_exact(ENTRY_BYTES)
             .take(usize::from(*count).min(MAX_ENTRIES));
         let servers = entries
-            .map(signed)
+            .map(verify_entry)
             .collect::<Option<Vec<_>>>()
-            .filter(|all| !all.is_empty())?;
+            .filter(|entries| !entries.is_empty())?;
         let host = HostId::new(host);
         let is_of_network = servers
             .iter()
@@ -294,7 +294,7 @@ mod tests {
         let lan = network("lan");
         let other = network("other");
         let beacon = Frame::Notice(NoticeKind::Beacon, HostId::new(2), vec![]);
-        let heard = |frame: &Frame, at: Wire<'_>| {
+        let decode_at = |frame: &Frame, at: Wire<'_>| {
             at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|at| at.0)
         };
         let doubt = Frame::Doubt(HostId::new(2));
@@ -309,14 +309,14 @@ mod tests {
             reply(false),
             reply(true),
         ] {
-            assert_eq!(heard(&frame, wire(&lan, 1, 1)), Some(frame.clone()));
-            assert_eq!(heard(&frame, wire(&lan, 9, 1)), None);
+            assert_eq!(decode_at(&frame, wire(&lan, 1, 1)), Some(frame.clone()));
+            assert_eq!(decode_at(&frame, wire(&lan, 9, 1)), None);
         }
         for frame in [beacon, doubt, reply(true)] {
-            assert_eq!(heard(&frame, wire(&other, 1, 1)), None);
+            assert_eq!(decode_at(&frame, wire(&other, 1, 1)), None);
         }
-        assert_eq!(heard(&Frame::Loop, wire(&lan, 1, 2)), Some(Frame::Loop));
-        assert_eq!(heard(&Frame::Loop, wire(&lan, 1, 1)), None);
+        assert_eq!(decode_at(&Frame::Loop, wire(&lan, 1, 2)), Some(Frame::Loop));
+        assert_eq!(decode_at(&Frame::Loop, wire(&lan, 1, 1)), None);
         assert_eq!(
             Vec::from_iter(wire(&lan, 1, 2).encode(&claim(25)).iter().map(Vec::len)),
             [NOTICE_BYTES, 62]

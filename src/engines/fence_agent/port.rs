@@ -94,7 +94,7 @@ impl Port {
         {
             for _ in 0..MAX_FRAMES {
                 match capture.next_packet().map(|packet| wire.decode(packet.data)) {
-                    Ok(heard) => frames.extend(heard),
+                    Ok(decoded) => frames.extend(decoded),
                     Err(pcap::Error::TimeoutExpired) => break,
                     // The interface has been removed. Unless it is deregistered, it keeps waking
                     // the poller until the next maintenance.
@@ -118,11 +118,11 @@ impl Port {
         };
         let mut capture = &mut self.capture;
         if *frame != Frame::Loop
-            && let Some((host_interface, other_capture)) = self.host_interface.as_mut()
+            && let Some((host_interface, host_capture)) = self.host_interface.as_mut()
         {
             wire.mac = host_interface.mac;
             wire.address = host_interface.address;
-            capture = other_capture;
+            capture = host_capture;
         }
         for bytes in wire.encode(frame) {
             let _counts_as_lost = capture.sendpacket(bytes);

@@ -134,7 +134,7 @@ impl State {
                 .extract_if(.., is_surplus)
                 .map(|(number, _)| number),
         );
-        let lacks = |network: &&ProbedNetwork| {
+        let lacks_port = |network: &&ProbedNetwork| {
             interfaces.has_bridge(network)
                 && !self
                     .ports
@@ -143,7 +143,7 @@ impl State {
         };
         let with_mac =
             |network: &ProbedNetwork| (network.clone(), probe_mac(*key, *host, &network.name));
-        let missing = networks.iter().filter(lacks).map(with_mac).collect();
+        let missing = networks.iter().filter(lacks_port).map(with_mac).collect();
         if let Some(classifier) = &mut self.classifier {
             classifier.keep_gateways(|number| {
                 networks
@@ -200,15 +200,15 @@ impl State {
                 self.agent.hear_sip(server, now);
             }
         }
-        let mut acts = Vec::new();
+        let mut actions = Vec::new();
         for number in ready.filter_map(|number| u32::try_from(number).ok()) {
-            self.read(number, now, &mut acts);
+            self.read(number, now, &mut actions);
         }
         if self.next_tick <= now {
-            self.next_tick = self.agent.tick(&self.held, now, &mut acts);
+            self.next_tick = self.agent.tick(&self.held, now, &mut actions);
         }
-        for act in acts {
-            self.execute(act, now);
+        for action in actions {
+            self.execute(action, now);
         }
         self.next_tick
     }
@@ -220,7 +220,7 @@ impl State {
                 .iter()
                 .map(|network| (network_number(&network.name), &network.name)),
         );
-        let held = |port: &u32| {
+        let local_server = |port: &u32| {
             let fenced = self.classifier.as_ref()?.fenced_port(*port)?;
             let network = names.get(&fenced.network)?.to_string();
             Some(LocalServer {
@@ -230,10 +230,10 @@ impl State {
                 gate: fenced.gate,
             })
         };
-        self.held = self.servers.values().filter_map(held).collect();
+        self.held = self.servers.values().filter_map(local_server).collect();
     }
 
-    fn read(&mut self, number: u32, now: Duration, acts: &mut Vec<AgentAction>) {
+    fn read(&mut self, number: u32, now: Duration, actions: &mut Vec<AgentAction>) {
         let Some(port) = self.ports.get_mut(&number) else {
             return;
         };
@@ -253,13 +253,13 @@ impl State {
                     .is_ok()
             }) {
                 self.agent
-                    .hear(&network.name, &frame, &self.held, now, acts);
+                    .hear(&network.name, &frame, &self.held, now, actions);
             }
         }
     }
 
-    fn execute(&mut self, act: AgentAction, now: Duration) {
-        match act {
+    fn execute(&mut self, action: AgentAction, now: Duration) {
+        match action {
             AgentAction::Send(name, frame) => {
                 if let Some(port) = self
                     .ports
@@ -289,11 +289,12 @@ impl State {
     fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
         let classifier = self.classifier.as_mut()?;
         let port = *self.servers.get(&server)?;
-        let known = self.held.iter_mut().find(|rules| rules.server == server)?;
-        let is_current = classifier.fenced_port(port)?.gate.claimed_at == known.gate.claimed_at;
+        let local_server = self.held.iter_mut().find(|local| local.server == server)?;
+        let is_current =
+            classifier.fenced_port(port)?.gate.claimed_at == local_server.gate.claimed_at;
         let renewed_at = if is_current { renewed_at } else { None };
         classifier.keep(server, renewed_at, epoch).ok()?;
-        known.gate = classifier.fenced_port(port)?.gate;
+        local_server.gate = classifier.fenced_port(port)?.gate;
         Some(())
     }
 }

@@ -26,11 +26,14 @@ impl Taps {
         &mut self,
         networks: &[(ProbedNetwork, Mac)],
     ) -> Vec<String> {
-        let mut before = std::mem::take(&mut self.0);
+        let mut previous_taps = std::mem::take(&mut self.0);
         let mut names = Vec::new();
         for (network, probe_mac) in networks.iter().take(MAX_TAPS) {
             let key = (network.bridge.clone(), filter(network, *probe_mac));
-            let Some(mut tap) = before.remove(&key).or_else(|| open(&key.0, &key.1).ok()) else {
+            let Some(mut tap) = previous_taps
+                .remove(&key)
+                .or_else(|| open(&key.0, &key.1).ok())
+            else {
                 continue;
             };
             let mut frames = 0;
@@ -64,11 +67,11 @@ fn filter(network: &ProbedNetwork, probe_mac: Mac) -> String {
 /// Opens a promiscuous capture on a bridge. It sees the frames that the bridge's VLAN filter and
 /// spanning tree have let through.
 fn open(bridge: &str, filter: &str) -> Result<Capture<Active>, pcap::Error> {
-    let wanted = Capture::from_device(bridge)?
+    let builder = Capture::from_device(bridge)?
         .promisc(true)
         .immediate_mode(true)
         .snaplen(FRAME_BYTES);
-    let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
+    let mut capture = builder.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
     capture.direction(Direction::In)?;
     capture.filter(filter, true)?;
     Ok(capture)

@@ -71,7 +71,7 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
     adaptation
         .attempt("interfaces", names::keep)
         .failed_to(ACTION)?;
-    let found = adaptation.adapt().failed_to(ACTION)?;
+    let found_settings = adaptation.adapt().failed_to(ACTION)?;
     if adaptation.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
         adaptation
             .files
@@ -85,14 +85,14 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
     // A link here leads to a file that a program generated from the settings of the NICs.
     let is_link = matches!(adaptation.files.entry(name_servers::FILE), Entry::Link(_));
     let lacks_servers = is_link && adaptation.files.read(name_servers::FILE).is_none();
-    let is_kept = lacks_servers && !found.name_servers.is_empty();
-    if is_kept {
-        let lines = found
+    let uses_found_servers = lacks_servers && !found_settings.name_servers.is_empty();
+    if uses_found_servers {
+        let lines = found_settings
             .name_servers
             .iter()
             .map(|server| format!("nameserver {server}\n"));
-        let search =
-            (!found.domains.is_empty()).then(|| format!("search {}\n", found.domains.join(" ")));
+        let search = (!found_settings.domains.is_empty())
+            .then(|| format!("search {}\n", found_settings.domains.join(" ")));
         let text = lines.chain(search).collect();
         adaptation
             .replace(
@@ -107,21 +107,22 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
             "was a link, and gets the name servers of the network",
         );
     }
-    let arrival = ImportResult {
+    let import_result = ImportResult {
         changes: adaptation.finish().failed_to(ACTION)?,
-        address: found.address,
+        address: found_settings.address,
         ..ImportResult::default()
     };
-    let arrival = with_proxmox_settings(arrival, &managed.files.read_text(PROXMOX_SETTINGS));
-    if lacks_servers && !is_kept {
+    let import_result =
+        with_proxmox_settings(import_result, &managed.files.read_text(PROXMOX_SETTINGS));
+    if lacks_servers && !uses_found_servers {
         managed.allow_replacing(&[name_servers::FILE]);
     }
-    managed.save().map(|()| arrival)
+    managed.save().map(|()| import_result)
 }
 
 /// Adds the address, MAC address and memory of a Proxmox container. The sections of its settings
 /// describe snapshots, and are skipped.
-fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult {
+fn with_proxmox_settings(import_result: ImportResult, settings: &str) -> ImportResult {
     let lines = settings.lines().take_while(|line| !line.starts_with('['));
     let value = |key: &str| {
         lines
@@ -129,19 +130,19 @@ fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult 
             .find_map(|line| line.strip_prefix(key))
             .map(str::trim)
     };
-    let of_nic = |key: &str| {
+    let nic_value = |key: &str| {
         value("net0:")?
             .split(',')
             .find_map(|part| part.strip_prefix(key))
     };
     ImportResult {
-        address: of_nic("ip=")
+        address: nic_value("ip=")
             .and_then(|range| range.split('/').next()?.parse().ok())
-            .or(arrival.address),
-        mac: of_nic("hwaddr=").and_then(|mac| mac.parse::<Mac>().ok()),
+            .or(import_result.address),
+        mac: nic_value("hwaddr=").and_then(|mac| mac.parse::<Mac>().ok()),
         memory_bytes: value("memory:")
             .and_then(|mebibytes| mebibytes.parse::<u64>().ok()?.checked_mul(1 << 20)),
-        changes: arrival.changes,
+        changes: import_result.changes,
     }
 }
 
@@ -157,17 +158,18 @@ impl Adaptation<'_> {
             }
             units::adapt(adaptation)
         })?;
-        let former = FormerNic::parse_all(&self.files.read_text(nic_names::GUEST_FILE));
-        let primary = former.first().map(|nic| nic.name.as_str());
-        let found = self.attempt("interfaces", |adaptation| nics::adapt(adaptation, primary))?;
+        let former_nics = FormerNic::parse_all(&self.files.read_text(nic_names::GUEST_FILE));
+        let primary = former_nics.first().map(|nic| nic.name.as_str());
+        let found_settings =
+            self.attempt("interfaces", |adaptation| nics::adapt(adaptation, primary))?;
         let written = self.attempt("network managers", |adaptation| {
-            network::keep_managers_off_nics(adaptation.files, &former)
+            network::keep_managers_off_nics(adaptation.files, &former_nics)
         })?;
         for path in written.iter() {
             self.note(path, "now leaves the interfaces to Palisade");
         }
         adapted::note_accounts(self);
-        Ok(found)
+        Ok(found_settings)
     }
 
     /// Runs a step. If it fails at an odd file, such as a dangling link in place of a folder, the
@@ -189,12 +191,12 @@ impl Adaptation<'_> {
         }
     }
 
-    fn note(&mut self, path: &str, what: &str) {
+    fn note(&mut self, path: &str, description: &str) {
         if self.changes.len() == MAX_CHANGES {
             self.unlisted += 1;
             return;
         }
-        let line = format!("/{path}: {what}").replace(char::is_control, " ");
+        let line = format!("/{path}: {description}").replace(char::is_control, " ");
         self.changes
             .push(line.chars().take(MAX_CHANGE_CHARACTERS).collect());
     }
@@ -216,8 +218,9 @@ impl Adaptation<'_> {
         self.files.write(path, &Entry::text(text), 0o644)
     }
 
-    fn replace(&mut self, path: &str, text: String, what: &str) -> io::Result<()> {
-        self.rewrite(path, text).map(|()| self.note(path, what))
+    fn replace(&mut self, path: &str, text: String, description: &str) -> io::Result<()> {
+        self.rewrite(path, text)
+            .map(|()| self.note(path, description))
     }
 
     fn set_aside(&mut self, path: &str, why: &str) -> io::Result<()> {

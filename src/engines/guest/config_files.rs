@@ -55,10 +55,10 @@ impl ConfigFiles {
 
     /// Reads whatever is at a path. A link at the end of the path is not followed.
     pub(super) fn entry(&self, path: &str) -> Entry {
-        let read = |found: OwnedFd| match rustix::fs::readlinkat(&found, "", Vec::new()) {
+        let read = |descriptor: OwnedFd| match rustix::fs::readlinkat(&descriptor, "", Vec::new()) {
             Ok(target) => Ok(Entry::Link(OsString::from_vec(target.into_bytes()).into())),
             Err(_) => {
-                records::contents(self.0.describe(found.into())?.open_file()?).map(Entry::File)
+                records::contents(self.0.describe(descriptor.into())?.open_file()?).map(Entry::File)
             }
         };
         match self
@@ -89,16 +89,17 @@ impl ConfigFiles {
     }
 
     /// Whether two paths lead to one file.
-    pub(super) fn is_same_file(&self, one: &str, other: &str) -> bool {
-        self.0.is_same_file(Path::new(one), Path::new(other))
+    pub(super) fn is_same_file(&self, first_path: &str, second_path: &str) -> bool {
+        self.0
+            .is_same_file(Path::new(first_path), Path::new(second_path))
     }
 
     /// The paths of those entries of a folder whose names `is_wanted` accepts, in sorted order.
     pub(super) fn list(&self, folder: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-        let Ok(open) = self.0.root.find(Path::new(folder), OFlags::DIRECTORY) else {
+        let Ok(folder_fd) = self.0.root.find(Path::new(folder), OFlags::DIRECTORY) else {
             return Vec::new();
         };
-        let entries = fs::read_dir(records::path_of(&open))
+        let entries = fs::read_dir(records::path_of(&folder_fd))
             .into_iter()
             .flatten()
             .take(MAX_FOLDER_ENTRIES)
@@ -120,13 +121,15 @@ impl ConfigFiles {
         is_wanted: impl Fn(&str) -> bool,
     ) -> Vec<String> {
         let mut folders = VecDeque::from([top.to_owned()]);
-        let mut found = Vec::new();
+        let mut paths = Vec::new();
         let mut entries_left = MAX_SEARCHED_ENTRIES;
         while let Some(folder) = folders.pop_front() {
-            let Ok(open) = self.0.root.find(Path::new(&folder), OFlags::DIRECTORY) else {
+            let Ok(folder_fd) = self.0.root.find(Path::new(&folder), OFlags::DIRECTORY) else {
                 continue;
             };
-            let entries = fs::read_dir(records::path_of(&open)).into_iter().flatten();
+            let entries = fs::read_dir(records::path_of(&folder_fd))
+                .into_iter()
+                .flatten();
             for entry in entries.take(entries_left).flatten() {
                 entries_left -= 1;
                 let Ok(name) = entry.file_name().into_string() else {
@@ -136,11 +139,11 @@ impl ConfigFiles {
                 if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                     folders.push_back(format!("{folder}/{name}"));
                 } else if is_wanted(&name) && entry.metadata().is_ok_and(is_small) {
-                    found.push(format!("{folder}/{name}"));
+                    paths.push(format!("{folder}/{name}"));
                 }
             }
         }
-        found
+        paths
     }
 
     /// Overwrites a regular file in place, so that its owner, mode and hard links are preserved.
@@ -155,7 +158,8 @@ impl ConfigFiles {
         let (parent, name) = split(path)?;
         let folder = self.0.root.folder(parent)?;
         let remove_draft = || rustix::fs::unlinkat(&folder, DRAFT_NAME, AtFlags::empty());
-        let _usually_missing = remove_draft();
+        // A draft exists only if a crash has left one.
+        let _ = remove_draft();
         let written = write_draft(&folder, entry, mode)
             .and_then(|()| Ok(rustix::fs::renameat(&folder, DRAFT_NAME, &folder, name)?));
         written.inspect_err(|_| remove_draft().unwrap_or_default())
@@ -209,10 +213,10 @@ fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {
 }
 
 /// Sets the owner and the mode of an open file or folder.
-fn give_to_root(open: &OwnedFd, mode: u32) -> io::Result<()> {
-    rustix::fs::chown(records::path_of(open), ROOT_USER, ROOT_GROUP)?;
+fn give_to_root(descriptor: &OwnedFd, mode: u32) -> io::Result<()> {
+    rustix::fs::chown(records::path_of(descriptor), ROOT_USER, ROOT_GROUP)?;
     Ok(rustix::fs::chmod(
-        records::path_of(open),
+        records::path_of(descriptor),
         Mode::from_raw_mode(mode),
     )?)
 }

@@ -44,31 +44,34 @@ pub(super) fn are_generated(files: &ConfigFiles) -> bool {
             .count()
             == 2
     };
-    let of_dropbear = files.list("etc/dropbear", |name| name.ends_with("_host_key"));
-    DEFAULT_KEY_FILES.into_iter().any(has_no_comment) || of_dropbear == [DROPBEAR_KEY]
+    let dropbear_keys = files.list("etc/dropbear", |name| name.ends_with("_host_key"));
+    DEFAULT_KEY_FILES.into_iter().any(has_no_comment) || dropbear_keys == [DROPBEAR_KEY]
 }
 
 pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     let ed25519 = HostKey::ed25519()?;
-    let of_dropbear = files.list("etc/dropbear", |name| {
+    let dropbear_keys = files.list("etc/dropbear", |name| {
         name.starts_with("dropbear_") && name.contains("_host_key")
     });
-    if !of_dropbear.is_empty() {
-        of_dropbear.iter().try_for_each(|path| files.remove(path))?;
+    if !dropbear_keys.is_empty() {
+        dropbear_keys
+            .iter()
+            .try_for_each(|path| files.remove(path))?;
         let key = [field(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
         files.write(DROPBEAR_KEY, &Entry::File(key), 0o600)?;
     }
-    let old = files.list("etc/ssh", |name| name.starts_with("ssh_host_"));
-    let named = configured_key_files(files);
-    if old.is_empty() && named.is_empty() && files.entry(SETTINGS) == Entry::Missing {
+    let old_keys = files.list("etc/ssh", |name| name.starts_with("ssh_host_"));
+    let configured_keys = configured_key_files(files);
+    if old_keys.is_empty() && configured_keys.is_empty() && files.entry(SETTINGS) == Entry::Missing
+    {
         return Ok(());
     }
-    old.iter().try_for_each(|path| files.remove(path))?;
+    old_keys.iter().try_for_each(|path| files.remove(path))?;
     let ecdsa = HostKey::ecdsa()?;
     // sshd reads a key's algorithm from the file, so a file named for RSA can hold an Ed25519 key.
     for path in DEFAULT_KEY_FILES
         .into_iter()
-        .chain(named.iter().map(String::as_str))
+        .chain(configured_keys.iter().map(String::as_str))
     {
         let key = if path.contains("ecdsa") {
             &ecdsa
@@ -98,10 +101,10 @@ fn configured_key_files(files: &ConfigFiles) -> Vec<String> {
         let is_key = keyword.eq_ignore_ascii_case("HostKey") && !path.ends_with(".pub");
         (is_key && files.entry(path) != Entry::Other).then(|| path.to_owned())
     };
-    let more = files.list("etc/ssh/sshd_config.d", |name| name.ends_with(".conf"));
+    let drop_ins = files.list("etc/ssh/sshd_config.d", |name| name.ends_with(".conf"));
     let paths = [SETTINGS]
         .into_iter()
-        .chain(more.iter().map(String::as_str))
+        .chain(drop_ins.iter().map(String::as_str))
         .take(MAX_SETTINGS_FILES);
     let keys_in = |path| {
         files

@@ -16,10 +16,10 @@ const HOST_NAME_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 1, 1));
 const LOCALHOST: &str = "localhost";
 
 pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Result<(), Problem> {
-    let found = managed.files.entry(FILE);
+    let current_entry = managed.files.entry(FILE);
     // The whole file may be replaced only at the first start of a new server or a clone.
-    let is_inherited = managed.is_replaceable(FILE, &found);
-    let old = match &found {
+    let is_inherited = managed.is_replaceable(FILE, &current_entry);
+    let old_bytes = match &current_entry {
         Entry::File(bytes) => bytes.clone(),
         Entry::Missing | Entry::Link(_) if is_inherited => {
             managed.files.read(FILE).unwrap_or_default()
@@ -30,30 +30,34 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
         .addresses()
         .next()
         .map_or(HOST_NAME_ADDRESS, |config| config.address.addr());
-    let mut kept = without_lines(&old, &managed.record.host_lines);
+    let mut new_bytes = without_lines(&old_bytes, &managed.record.host_lines);
     if is_inherited {
-        kept = without_former_names(&kept, &definition.name);
+        new_bytes = without_former_names(&new_bytes, &definition.name);
     }
-    let lines = missing_lines(&String::from_utf8_lossy(&kept), &definition.name, address);
-    if is_inherited || lines != managed.record.host_lines || !has_lines(&old, &lines) {
-        if kept.last().is_some_and(|last| *last != b'\n') {
-            kept.push(b'\n');
+    let lines = missing_lines(
+        &String::from_utf8_lossy(&new_bytes),
+        &definition.name,
+        address,
+    );
+    if is_inherited || lines != managed.record.host_lines || !has_lines(&old_bytes, &lines) {
+        if new_bytes.last().is_some_and(|last| *last != b'\n') {
+            new_bytes.push(b'\n');
         }
-        kept.extend(lines.iter().flat_map(|line| line.bytes().chain([b'\n'])));
-        let wanted = Entry::File(kept);
-        if wanted != found {
+        new_bytes.extend(lines.iter().flat_map(|line| line.bytes().chain([b'\n'])));
+        let new_entry = Entry::File(new_bytes);
+        if new_entry != current_entry {
             // Record both the old and the new lines, so that neither looks hand-written after a
             // crash.
             managed
                 .record
                 .host_lines
-                .retain(|line| has_lines(&old, std::slice::from_ref(line)));
+                .retain(|line| has_lines(&old_bytes, std::slice::from_ref(line)));
             managed
                 .record
                 .host_lines
                 .retain(|line| !lines.contains(line));
             managed.record.host_lines.extend(lines.iter().cloned());
-            managed.save_and_write(FILE, &wanted)?;
+            managed.save_and_write(FILE, &new_entry)?;
         }
     }
     managed.record.host_lines = lines;
@@ -108,13 +112,13 @@ fn parse(line: &str) -> Option<(IpAddr, Vec<&str>)> {
 /// Removes what an image, or the original of a clone, says about the machine's own name: the lines
 /// for 127.0.1.1, and `name` from all other lines.
 fn without_former_names(file: &[u8], name: &str) -> Vec<u8> {
-    let is_own = |other: &&str| other.eq_ignore_ascii_case(name);
+    let is_own = |listed_name: &&str| listed_name.eq_ignore_ascii_case(name);
     let rewrite = |line: &[u8]| match parse(&String::from_utf8_lossy(line)) {
         Some((address, names)) if address == HOST_NAME_ADDRESS || names.iter().all(is_own) => {
             Vec::new()
         }
         Some((address, mut names)) if names.iter().any(is_own) => {
-            names.retain(|other| !is_own(other));
+            names.retain(|listed_name| !is_own(listed_name));
             format!("{address} {}\n", names.join(" ")).into_bytes()
         }
         Some(_) | None => line.to_vec(),
@@ -129,16 +133,16 @@ fn missing_lines(text: &str, name: &str, address: IpAddr) -> Vec<String> {
         text.lines()
             .filter_map(parse)
             .filter(|(_, names)| has_name(names))
-            .map(|(at, _)| at)
+            .map(|(listed_address, _)| listed_address)
             .collect()
     };
-    let local = addresses_of(LOCALHOST);
+    let localhost_addresses = addresses_of(LOCALHOST);
     let mut lines = Vec::new();
     for loopback in [
         IpAddr::from(Ipv4Addr::LOCALHOST),
         Ipv6Addr::LOCALHOST.into(),
     ] {
-        if local
+        if localhost_addresses
             .iter()
             .all(|other| other.is_ipv4() != loopback.is_ipv4())
         {

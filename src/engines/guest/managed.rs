@@ -70,22 +70,22 @@ impl ManagedFiles {
 
     /// Whether the file may be replaced: it is missing, or still has contents that the service
     /// recorded.
-    pub(super) fn is_replaceable(&self, path: &str, found: &Entry) -> bool {
-        let recorded = hash_of(found).zip(self.record.replaceable.get(path));
-        *found == Entry::Missing || recorded.is_some_and(|(hash, hashes)| hashes.contains(&hash))
+    pub(super) fn is_replaceable(&self, path: &str, current: &Entry) -> bool {
+        let recorded = hash_of(current).zip(self.record.replaceable.get(path));
+        *current == Entry::Missing || recorded.is_some_and(|(hash, hashes)| hashes.contains(&hash))
     }
 
     /// Writes `wanted` to a path, unless the file was changed by hand. Returns whether the file now
     /// has that content.
     pub(super) fn provide(&mut self, path: &str, wanted: &Entry) -> Result<bool, Problem> {
-        let found = self.files.entry(path);
-        if !self.is_replaceable(path, &found) {
+        let current = self.files.entry(path);
+        if !self.is_replaceable(path, &current) {
             return Ok(false);
         }
-        if found != *wanted {
+        if current != *wanted {
             // Both contents are recorded first, so that neither looks like a change by hand if the
             // service is killed here.
-            self.set_replaceable(path, &[&found, wanted]);
+            self.set_replaceable(path, &[&current, wanted]);
             self.save_and_write(path, wanted)?;
         }
         self.set_replaceable(path, &[wanted]);

@@ -14,8 +14,11 @@ const RESOLVED_SETTINGS: &str = "etc/systemd/resolved.conf";
 const RESOLVED_DROP_IN: &str = "etc/systemd/resolved.conf.d/palisade.conf";
 const HEADING: &str = "# Palisade keeps this file up to date until it is changed by hand.\n";
 
-pub(super) fn update(managed: &mut ManagedFiles, of_networks: &[IpAddr]) -> Result<(), Problem> {
-    let servers = of_guest(of_networks);
+pub(super) fn update(
+    managed: &mut ManagedFiles,
+    network_servers: &[IpAddr],
+) -> Result<(), Problem> {
+    let servers = of_guest(network_servers);
     let lines: String = servers
         .iter()
         .map(|server| format!("nameserver {server}\n"))

@@ -81,32 +81,32 @@ pub(super) fn update_ifupdown_hook(
     for nic in definition.nics() {
         let name = names.name_of(nic.number);
         script += &format!("{name})\n    ip link set dev {name} up\n");
-        for given in definition
+        for config in definition
             .addresses()
-            .filter(|given| given.number == nic.number)
+            .filter(|config| config.number == nic.number)
         {
-            let options = if given.gateway.is_ipv4() {
+            let options = if config.gateway.is_ipv4() {
                 "broadcast +"
             } else {
                 "nodad"
             };
             script += &format!(
                 "    ip address add {} {options} dev {name}\n",
-                given.address
+                config.address
             );
         }
-        for given in definition
+        for config in definition
             .default_routes()
-            .filter(|given| given.number == nic.number)
+            .filter(|config| config.number == nic.number)
         {
-            let on_link = if given.address.contains(&given.gateway) {
+            let on_link = if config.address.contains(&config.gateway) {
                 ""
             } else {
                 " onlink"
             };
             script += &format!(
                 "    ip route add default via {} dev {name}{on_link}\n",
-                given.gateway
+                config.gateway
             );
         }
         script += "    ;;\n";
@@ -131,17 +131,17 @@ pub(super) fn keep_managers_off_nics(
         .map(|nic| nic.name.as_str())
         .filter(|name| !name.starts_with(Nic::PREFIX));
     let names = Vec::from_iter([USUAL_NAMES].into_iter().chain(former_names));
-    let mut wanted = Vec::new();
+    let mut files_to_write = Vec::new();
     if files.entry("etc/NetworkManager") != Entry::Missing {
         let devices = names.join(";interface-name:");
         let text =
             format!("{NETWORK_MANAGER_HEADING}unmanaged-devices+=interface-name:{devices}\n");
-        wanted.push((NETWORK_MANAGER_FILE, text));
+        files_to_write.push((NETWORK_MANAGER_FILE, text));
     }
     let dhcpcd = files.read_text(DHCPCD_FILE);
     let denial = format!("denyinterfaces {}\n", names.join(" "));
     if !dhcpcd.is_empty() && !dhcpcd.starts_with(&denial) {
-        wanted.push((DHCPCD_FILE, denial + &dhcpcd));
+        files_to_write.push((DHCPCD_FILE, denial + &dhcpcd));
     }
     let networkd = files.read_text(NETWORKD_FILE);
     let with_names = networkd.replace(
@@ -149,9 +149,9 @@ pub(super) fn keep_managers_off_nics(
         &format!("Name={}\n", names.join(" ")),
     );
     if with_names != networkd {
-        wanted.push((NETWORKD_FILE, with_names));
+        files_to_write.push((NETWORKD_FILE, with_names));
     }
-    wanted
+    files_to_write
         .into_iter()
         .map(|(path, text)| files.write(path, &Entry::text(text), 0o644).map(|()| path))
         .collect()

@@ -61,13 +61,15 @@ pub(super) fn withhold_tls_keys(files: &ConfigFiles) -> Result<(), Problem> {
 /// Removes a template's self-signed certificate with its key, and its links to the cluster's.
 fn reset_template(files: &ConfigFiles, folder: &str) -> io::Result<()> {
     let record = files.read_text(&format!("{folder}/self-signed.sha256"));
-    let Some(self_signed) = record.split_whitespace().next() else {
+    let Some(self_signed_hash) = record.split_whitespace().next() else {
         return Ok(());
     };
     // Installing a certificate keeps the previous one under a longer name, so match by prefix.
     for path in files.list(folder, |name| name.starts_with("certificate.pem")) {
         let is_ours = match files.entry(&path) {
-            Entry::File(bytes) => HEXLOWER.encode(digest(&SHA256, &bytes).as_ref()) == self_signed,
+            Entry::File(bytes) => {
+                HEXLOWER.encode(digest(&SHA256, &bytes).as_ref()) == self_signed_hash
+            }
             Entry::Link(target) => target == Path::new("/").join(CERTIFICATE),
             Entry::Missing | Entry::Other => false,
         };

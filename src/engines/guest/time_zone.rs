@@ -40,10 +40,10 @@ pub(crate) fn is_valid_name(zone: &str) -> bool {
 
 /// The name of the host's own zone.
 pub fn of_host() -> Option<String> {
-    let linked = fs::read_link(Path::new("/").join(RULES_FILE)).ok();
-    let linked =
-        linked.and_then(|target| Some(target.to_str()?.split_once("zoneinfo/")?.1.to_owned()));
-    let named = || {
+    let from_link = fs::read_link(Path::new("/").join(RULES_FILE)).ok();
+    let from_link =
+        from_link.and_then(|target| Some(target.to_str()?.split_once("zoneinfo/")?.1.to_owned()));
+    let from_name_file = || {
         Some(
             fs::read_to_string(Path::new("/").join(NAME_FILE))
                 .ok()?
@@ -51,7 +51,9 @@ pub fn of_host() -> Option<String> {
                 .to_owned(),
         )
     };
-    linked.or_else(named).filter(|zone| is_valid_name(zone))
+    from_link
+        .or_else(from_name_file)
+        .filter(|zone| is_valid_name(zone))
 }
 
 pub(super) fn update(managed: &mut ManagedFiles, zone: &str) -> Result<(), Problem> {

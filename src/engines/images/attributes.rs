@@ -131,14 +131,14 @@ fn capability_for_container(value: &[u8], role: Role) -> io::Result<Vec<u8>> {
     rewritten.resize(20, 0);
     // Any user of a server can set capabilities for a user namespace of their own. Such
     // capabilities must not become valid in the whole container.
-    let named = value
+    let stored_root_id = value
         .get(20..)
-        .and_then(|root| root.try_into().ok())
+        .and_then(|root_id| root_id.try_into().ok())
         .map(u32::from_le_bytes);
-    let root = named
-        .filter(|root| role.is_whole_server() && *root < IDS)
+    let root_id = stored_root_id
+        .filter(|root_id| role.is_whole_server() && *root_id < IDS)
         .unwrap_or(0);
-    rewritten.extend((FIRST_ID + root).to_le_bytes());
+    rewritten.extend((FIRST_ID + root_id).to_le_bytes());
     Ok(rewritten)
 }
 

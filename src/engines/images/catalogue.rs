@@ -178,10 +178,11 @@ fn build_busybox(root: &Root, context: &CallContext) -> Result<Launch, Problem> 
         ("tmp", 0o1777),
         ("var/log", 0o755),
     ] {
-        let made = root
+        let resolved = root
             .folder(Path::new(folder))
             .and_then(|_| root.resolve(Path::new(folder)));
-        made.and_then(|spot| Access::root(mode).apply(&spot.path))
+        resolved
+            .and_then(|spot| Access::root(mode).apply(&spot.path))
             .failed_to(format_args!("make /{folder}"))?;
     }
     root.write_text(

@@ -70,23 +70,25 @@ pub(super) fn with_decompressed<T>(
     read: impl FnOnce(&mut dyn Read) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
     let start = read_start(&mut source)?;
-    let mut whole = BufReader::with_capacity(BUFFER_BYTES, start.as_slice().chain(source));
-    let read = |plain: &mut dyn Read| {
-        let start = read_start(plain)?;
+    let mut full_input = BufReader::with_capacity(BUFFER_BYTES, start.as_slice().chain(source));
+    let read = |decompressed: &mut dyn Read| {
+        let start = read_start(decompressed)?;
         refuse_unsupported_formats(&start)?;
         read(&mut BufReader::with_capacity(
             BUFFER_BYTES,
-            start.as_slice().chain(plain),
+            start.as_slice().chain(decompressed),
         ))
     };
     match start[..] {
-        [0x1f, 0x8b, ..] => read(&mut Decoder(flate2::bufread::MultiGzDecoder::new(whole))),
+        [0x1f, 0x8b, ..] => read(&mut Decoder(flate2::bufread::MultiGzDecoder::new(
+            full_input,
+        ))),
         // `pzstd` begins a file with a frame that decoders skip.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => read(&mut Decoder(
-            zstd::Decoder::with_buffer(whole).failed_to("start zstd")?,
+            zstd::Decoder::with_buffer(full_input).failed_to("start zstd")?,
         )),
-        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => through_xz(whole, user, context, read),
-        _ => read(&mut whole),
+        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => through_xz(full_input, user, context, read),
+        _ => read(&mut full_input),
     }
 }
 
@@ -100,16 +102,16 @@ fn read_start(source: &mut (impl Read + ?Sized)) -> Result<Vec<u8>, Problem> {
 }
 
 fn refuse_unsupported_formats(start: &[u8]) -> Result<(), Problem> {
-    let has = |(offset, bytes): (usize, &[u8])| {
+    let has_signature = |(offset, bytes): (usize, &[u8])| {
         start
             .get(offset..)
             .is_some_and(|rest| rest.starts_with(bytes))
     };
     match UNSUPPORTED_FORMATS
         .iter()
-        .find(|(offset, bytes, _)| has((*offset, bytes)))
+        .find(|(offset, bytes, _)| has_signature((*offset, bytes)))
     {
-        Some((_, _, advice)) if !has(TAR_SIGNATURE) => {
+        Some((_, _, advice)) if !has_signature(TAR_SIGNATURE) => {
             Err(invalid(format!("the image is {advice}")))
         }
         Some(_) | None => Ok(()),
@@ -128,15 +130,15 @@ fn through_xz<T>(
     let (input, mut feed) = io::pipe().failed_to("start xz")?;
     thread::scope(|scope| {
         // A read error is ignored here: it truncates the input, which `xz` then reports.
-        let feeding = move || drop(io::copy(&mut source, &mut feed));
+        let feed_input = move || drop(io::copy(&mut source, &mut feed));
         thread::Builder::new()
-            .spawn_scoped(scope, feeding)
+            .spawn_scoped(scope, feed_input)
             .failed_to("start a thread")?;
         let mut xz = user.command("xz");
         xz.args(["--decompress", "--stdout", XZ_MEMORY_LIMIT])
             .stdin(input);
         let mut early_problem = None;
-        let ended = program::read_from(&mut xz, context, |pipe| match read(pipe) {
+        let result = program::read_from(&mut xz, context, |pipe| match read(pipe) {
             // If `xz` still has output, it did not cause the error, and must be killed.
             Err(problem) if pipe.read(&mut [0])? != 0 => {
                 early_problem = Some(problem);
@@ -146,7 +148,7 @@ fn through_xz<T>(
         });
         early_problem.map_or(Ok(()), Err)?;
         context.check()?;
-        ended.map_err(|problem| {
+        result.map_err(|problem| {
             let reason = problem.detail.rsplit(": ").next().unwrap_or_default();
             invalid(format!(
                 "cannot read the image: the archive is damaged or cut short: {reason}"

@@ -63,9 +63,9 @@ pub(crate) fn export(volume: &Path, out: impl Write, context: &CallContext) -> R
 impl<R: Read> Import<R> {
     pub(crate) fn begin(input: R) -> Result<Self, Problem> {
         let mut input = BufReader::with_capacity(MAX_BODY, input);
-        let mut read_line = |most_bytes| {
+        let mut read_line = |max_bytes| {
             let mut line = Vec::new();
-            let read = input.by_ref().take(most_bytes).read_until(b'\n', &mut line);
+            let read = input.by_ref().take(max_bytes).read_until(b'\n', &mut line);
             read.map(|_| line)
                 .map_err(|error| image_problem("receive the image", error))
         };

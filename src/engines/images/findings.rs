@@ -60,33 +60,33 @@ impl Findings {
         }
     }
 
-    /// Passes `other` through, unless it is an error or an entry was refused. The error then names
-    /// all causes.
-    pub(super) fn join<T>(&self, other: Result<T, Problem>) -> Result<T, Problem> {
+    /// Passes `outcome` through, unless it is an error or an entry was refused. The error then
+    /// names all causes.
+    pub(super) fn join<T>(&self, outcome: Result<T, Problem>) -> Result<T, Problem> {
         if self.causes.is_empty() {
-            return other;
+            return outcome;
         }
-        let other = other.err();
-        let sentence = |named| {
+        let outcome = outcome.err();
+        let sentence = |max_paths| {
             let refusals = self
                 .causes
                 .iter()
-                .map(|(cause, entries)| entries.refusal(cause, named));
+                .map(|(cause, entries)| entries.refusal(cause, max_paths));
             Vec::from_iter(
-                other
+                outcome
                     .iter()
                     .map(|problem| problem.detail.clone())
                     .chain(refusals),
             )
             .join("; ")
         };
-        let whole = sentence(MAX_NAMED_ENTRIES);
-        let detail = if whole.chars().count() <= Problem::MAX_DETAIL {
-            whole
+        let full_sentence = sentence(MAX_NAMED_ENTRIES);
+        let detail = if full_sentence.chars().count() <= Problem::MAX_DETAIL {
+            full_sentence
         } else {
             sentence(1)
         };
-        Err(other.as_ref().map_or_else(
+        Err(outcome.as_ref().map_or_else(
             || invalid(&detail),
             |problem| Problem::new(problem.code, &detail),
         ))
@@ -100,12 +100,12 @@ impl Findings {
                 .chars()
                 .take(MAX_PATH_CHARACTERS)
                 .collect();
-            let below = if *reaches_below {
+            let suffix = if *reaches_below {
                 " and files in it"
             } else {
                 ""
             };
-            format!("{path}{below}: {change}").replace(char::is_control, " ")
+            format!("{path}{suffix}: {change}").replace(char::is_control, " ")
         };
         let unlisted = self.unlisted_changes;
         let rest =
@@ -115,20 +115,20 @@ impl Findings {
 }
 
 impl Entries {
-    fn refusal(&self, cause: &str, most_named: usize) -> String {
-        let named = Vec::from_iter(
+    fn refusal(&self, cause: &str, max_paths: usize) -> String {
+        let paths = Vec::from_iter(
             self.first
                 .iter()
-                .take(most_named)
+                .take(max_paths)
                 .map(|path| quoted(path.display())),
         );
-        let more = match self.count - named.len() {
+        let more = match self.count - paths.len() {
             0 => String::new(),
             count => format!(" and {count} more"),
         };
         format!(
             "cannot unpack {}{more} of the image: {cause}",
-            named.join(", ")
+            paths.join(", ")
         )
     }
 }

@@ -74,8 +74,8 @@ pub(super) fn pack_root(
     context: &CallContext,
 ) -> Result<(), Problem> {
     let path = Path::new("");
-    let place = &records::path_of(top).join(".");
-    let metadata = &fs::metadata(place).map_err(|error| unreadable(path, error))?;
+    let access_path = &records::path_of(top).join(".");
+    let metadata = &fs::metadata(access_path).map_err(|error| unreadable(path, error))?;
     // The guest may have given its root folder to any of its users.
     let mut visit = packer(
         archive,
@@ -84,7 +84,7 @@ pub(super) fn pack_root(
     );
     visit(&Found {
         path,
-        place,
+        place: access_path,
         metadata,
     })
     .map_err(|error| unreadable(path, error))?;
@@ -101,7 +101,7 @@ fn packer(
     let mut linked_bytes = 0;
     move |&Found {
               path,
-              place,
+              place: access_path,
               metadata,
           }| {
         let path = prefix.join(path);
@@ -113,13 +113,13 @@ fn packer(
         } else if file_type.is_dir() {
             Kind::Folder
         } else if file_type.is_symlink() {
-            Kind::Symlink(fs::read_link(place)?)
+            Kind::Symlink(fs::read_link(access_path)?)
         } else if file_type.is_fifo() {
             Kind::Fifo
         } else if file_type.is_char_device() && metadata.rdev() == 0 {
             Kind::Whiteout
         } else if file_type.is_file() {
-            let file = contents.insert(records::open_regular_file(place)?);
+            let file = contents.insert(records::open_regular_file(access_path)?);
             Kind::File {
                 size: metadata.len(),
                 extents: extents(file, metadata)?,
@@ -134,14 +134,14 @@ fn packer(
             }
             first_names.insert(inode, path.clone());
         }
-        let inside = |id: u32| id.checked_sub(first_id).unwrap_or(id);
-        let attributes = attributes::read(place, first_id)?;
+        let id_in_container = |id: u32| id.checked_sub(first_id).unwrap_or(id);
+        let attributes = attributes::read(access_path, first_id)?;
         let entry = Entry {
             path,
             kind,
             access: Access {
-                uid: inside(metadata.uid()),
-                gid: inside(metadata.gid()),
+                uid: id_in_container(metadata.uid()),
+                gid: id_in_container(metadata.gid()),
                 mode: metadata.mode(),
             },
             modified: modified(metadata),
@@ -188,8 +188,8 @@ pub(super) fn visit_all(
     context: &CallContext,
     mut visit: impl FnMut(&Path, &Metadata) -> io::Result<()>,
 ) -> Result<(), Problem> {
-    walk(top, Path::new(""), context, &mut |found| {
-        visit(found.path, found.metadata)
+    walk(top, Path::new(""), context, &mut |entry| {
+        visit(entry.path, entry.metadata)
     })
 }
 
@@ -251,18 +251,18 @@ fn walk(
         context.check()?;
         let name = entry.map_err(|error| unreadable(path, error))?.file_name();
         let path = path.join(&name);
-        let place = folder_path.join(&name);
+        let access_path = folder_path.join(&name);
         let mut visit_and_open = || {
-            let metadata = fs::symlink_metadata(&place)?;
+            let metadata = fs::symlink_metadata(&access_path)?;
             visit(&Found {
                 path: &path,
-                place: &place,
+                place: &access_path,
                 metadata: &metadata,
             })?;
             let is_kernel_folder = KERNEL_FOLDERS.iter().any(|name| path == Path::new(name))
                 && metadata.dev() != fs::metadata(&folder_path)?.dev();
             (metadata.is_dir() && !is_kernel_folder)
-                .then(|| open(&place))
+                .then(|| open(&access_path))
                 .transpose()
         };
         if let Some(inner) = visit_and_open().map_err(|error| unreadable(&path, error))? {

@@ -128,11 +128,11 @@ pub(super) fn hash_folder(
         }
         ImageFormat::Layout(inner) => {
             // Hashing the index files is enough, since they contain the digests of all other files.
-            let lists = IMAGE_INDEX_FILES
+            let index_files = IMAGE_INDEX_FILES
                 .iter()
                 .filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
-            for list in lists {
-                folder::hash_state(&list, hasher);
+            for metadata in index_files {
+                folder::hash_state(&metadata, hasher);
             }
             Ok(())
         }
@@ -155,8 +155,8 @@ fn unpack_archive(
         total_bytes,
         context,
     };
-    let unpacker = with_decompressed(archive, source.reader, context, |plain| {
-        Unpacker::run(plain, Role::Whole, &files, &mut space_guard, context)
+    let unpacker = with_decompressed(archive, source.reader, context, |decompressed| {
+        Unpacker::run(decompressed, Role::Whole, &files, &mut space_guard, context)
     })?;
     let (inner, launch) = match unpacker.with_refusals(recognise(&scratch))? {
         ImageFormat::Layout(inner) => {
@@ -229,9 +229,9 @@ fn unpack_layout_in(
     context: &CallContext,
 ) -> Result<Launch, Problem> {
     let open = |name: &Path| {
-        let found = files.find(&inner.join(name), OFlags::empty());
-        found
-            .and_then(|found| records::reopen_regular_file(&found))
+        let descriptor = files.find(&inner.join(name), OFlags::empty());
+        descriptor
+            .and_then(|descriptor| records::reopen_regular_file(&descriptor))
             .map_err(|error| {
                 image_problem(
                     format_args!("read {} of the image", quoted(name.display())),
@@ -323,35 +323,38 @@ fn recognise(top: &Path) -> Result<ImageFormat, Problem> {
         .chain(only_name.filter(|name| is_folder(&top.join(name))))
     {
         let folder = top.join(&inner);
-        let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
+        let has_entry = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
         if has_init(&folder) {
             return Ok(ImageFormat::RootFileSystem(inner));
-        } else if has("manifest.json") && has(launch::FILE) && is_folder(&folder.join(ROOTFS)) {
+        } else if has_entry("manifest.json")
+            && has_entry(launch::FILE)
+            && is_folder(&folder.join(ROOTFS))
+        {
             return Ok(ImageFormat::Export(inner));
-        } else if has("manifest.json") && (has(DISK) || has(RAW_DISK)) {
+        } else if has_entry("manifest.json") && (has_entry(DISK) || has_entry(RAW_DISK)) {
             return Err(invalid(
                 "the image is the export of a virtual machine; give it to `palisade server import`",
             ));
-        } else if has("manifest.json") && has("version") && !has("index.json") {
+        } else if has_entry("manifest.json") && has_entry("version") && !has_entry("index.json") {
             return Err(invalid(
                 "the image is a folder of `skopeo copy … dir:`; convert it: `skopeo copy dir:FOLDER oci:NEW`",
             ));
-        } else if has("index.yaml") {
+        } else if has_entry("index.yaml") {
             return root_of_incus_export(&folder)
                 .map(|root| ImageFormat::RootFileSystem(inner.join(root)));
-        } else if IMAGE_INDEX_FILES.into_iter().any(has) {
+        } else if IMAGE_INDEX_FILES.into_iter().any(has_entry) {
             return Ok(ImageFormat::Layout(inner));
-        } else if has("metadata.yaml")
+        } else if has_entry("metadata.yaml")
             && is_folder(&folder.join(ROOTFS))
             && has_init(&folder.join(ROOTFS))
         {
             return Ok(ImageFormat::RootFileSystem(inner.join(ROOTFS)));
-        } else if has("metadata.yaml") && has("rootfs.img") {
+        } else if has_entry("metadata.yaml") && has_entry("rootfs.img") {
             return Err(invalid(
                 "the image is a virtual machine of Incus or LXD; extract its rootfs.img, and create the server \
                  from that disk in a pool of the store qcow2",
             ));
-        } else if has("metadata.yaml") && !has(ROOTFS) {
+        } else if has_entry("metadata.yaml") && !has_entry(ROOTFS) {
             return Err(invalid(
                 "the image has only the metadata of Incus or LXD; give its rootfs.tar.xz instead",
             ));
@@ -380,10 +383,10 @@ fn root_of_incus_export(backup: &Path) -> Result<PathBuf, Problem> {
 
 /// Refuses a system whose systemd would hang at its start, since this host has only cgroup v2.
 pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
-    let found = root
+    let init_file = root
         .find(Path::new(INIT), OFlags::empty())
-        .and_then(|found| records::reopen_regular_file(&found));
-    let version = systemd::version_of(&found.and_then(records::contents).unwrap_or_default());
+        .and_then(|init_file| records::reopen_regular_file(&init_file));
+    let version = systemd::version_of(&init_file.and_then(records::contents).unwrap_or_default());
     let has_cgroup_v1 =
         || fs::read_to_string("/proc/self/cgroup").is_ok_and(|text| text.contains("name=systemd"));
     version.filter(|version| *version < FIRST_SYSTEMD_FOR_CGROUP_V2 && !has_cgroup_v1()).map_or(Ok(()), |version| {

@@ -324,18 +324,18 @@ impl<'a> Unpacker<'a> {
         if uid.max(gid) < IDS {
             return entry.access;
         }
-        let inside = |id| if id < IDS { id } else { NOBODY };
+        let id_in_container = |id| if id < IDS { id } else { NOBODY };
         let lost_bits = if matches!(entry.kind, Kind::Folder) {
             SET_USER_ID_BIT
         } else {
             SET_ID_BITS
         };
         let access = Access {
-            uid: inside(uid),
-            gid: inside(gid),
+            uid: id_in_container(uid),
+            gid: id_in_container(gid),
             mode: mode & !lost_bits,
         };
-        let without = if access.mode == mode {
+        let set_id_note = if access.mode == mode {
             ""
         } else {
             ", without set-id bits"
@@ -343,7 +343,7 @@ impl<'a> Unpacker<'a> {
         self.record_unsupported(
             path,
             format!("its owner {uid}:{gid} is not below {IDS}"),
-            &format!("now {}:{} (nobody){without}", access.uid, access.gid),
+            &format!("now {}:{} (nobody){set_id_note}", access.uid, access.gid),
         );
         access
     }
@@ -411,10 +411,10 @@ impl<'a> Unpacker<'a> {
             last_access: time,
             last_modification: time,
         };
-        let found = self.root.find(path, OFlags::NOFOLLOW)?;
+        let descriptor = self.root.find(path, OFlags::NOFOLLOW)?;
         Ok(utimensat(
             CWD,
-            records::path_of(&found),
+            records::path_of(&descriptor),
             &times,
             AtFlags::empty(),
         )?)
@@ -490,16 +490,16 @@ impl<'a> Unpacker<'a> {
         }
         // With an ACL, the group's bits of a mode are only an upper limit. Without the ACL they
         // would give the file's group the rights of every account that the ACL names.
-        let Ok(found) = self.root.find(path, OFlags::NOFOLLOW) else {
+        let Ok(file) = self.root.find(path, OFlags::NOFOLLOW) else {
             return Ok(());
         };
-        let found = File::from(found);
-        let state = found.metadata()?;
-        if state.is_symlink() {
+        let file = File::from(file);
+        let metadata = file.metadata()?;
+        if metadata.is_symlink() {
             return Ok(());
         }
-        let mode = state.mode() & 0o7777 & (!GROUP_BITS | acl.group_bits());
-        fs::set_permissions(records::path_of(&found), Permissions::from_mode(mode))
+        let mode = metadata.mode() & 0o7777 & (!GROUP_BITS | acl.group_bits());
+        fs::set_permissions(records::path_of(&file), Permissions::from_mode(mode))
     }
 
     /// Counts memory that stays in use until the archive's end, and fails above the limit.
@@ -574,7 +574,7 @@ fn is_fault_of_entry(error: &io::Error) -> bool {
         AlreadyExists, InvalidData, InvalidFilename, InvalidInput, IsADirectory, NotADirectory,
         NotFound, PermissionDenied, TooManyLinks,
     };
-    let of_paths = [
+    let path_errors = [
         AlreadyExists,
         InvalidFilename,
         IsADirectory,
@@ -582,14 +582,14 @@ fn is_fault_of_entry(error: &io::Error) -> bool {
         NotFound,
         TooManyLinks,
     ];
-    of_paths.contains(&error.kind())
+    path_errors.contains(&error.kind())
         || [InvalidData, InvalidInput, PermissionDenied].contains(&error.kind())
         || Errno::from_io_error(error) == Some(Errno::LOOP)
 }
 
 /// Whether a path is a folder, and not a link to one.
 pub(super) fn is_folder(path: &Path) -> bool {
-    fs::symlink_metadata(path).is_ok_and(|found| found.is_dir())
+    fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_dir())
 }
 
 pub(super) fn entry_problem(path: &Path, error: io::Error) -> Problem {

@@ -78,15 +78,15 @@ impl Layout<'_> {
         let sizes = files
             .iter()
             .filter_map(|file| file.metadata().ok())
-            .map(|found| found.len());
-        let mut done = 0;
-        let total = sizes.fold(0, u64::saturating_add);
+            .map(|metadata| metadata.len());
+        let mut done_bytes = 0;
+        let total_bytes = sizes.fold(0, u64::saturating_add);
         let mut space_guard = SpaceGuard::around(root)?;
         let context = self.context;
         for (layer, file) in layers.iter().zip(files) {
             let watch = |length| {
-                done += length;
-                context.report(done, Some(total));
+                done_bytes += length;
+                context.report(done_bytes, Some(total_bytes));
                 context.check()
             };
             self.apply_layer(

@@ -84,8 +84,14 @@ impl<R: Read + Send> Incoming<R> {
         };
         let files = Root::create(&staged.stage)?;
         let mut space_guard = SpaceGuard::around(&files)?.within(self.disk_bytes);
-        let unpacker = with_decompressed(input, self.reader, context, |plain| {
-            Unpacker::run(plain, Role::Machine, &files, &mut space_guard, context)
+        let unpacker = with_decompressed(input, self.reader, context, |decompressed| {
+            Unpacker::run(
+                decompressed,
+                Role::Machine,
+                &files,
+                &mut space_guard,
+                context,
+            )
         })?;
         if !self.has_changes {
             let top = formats::root_of_machine(&staged.stage).and_then(|inner| {
@@ -115,10 +121,10 @@ impl Staged {
             Some(text.trim().to_owned()).filter(|id| id.len() == 32)
         };
         match id_in(self.top.join(".")).zip(id_in(volume.join(ROOTFS))) {
-            Some((new, candidate)) if new != candidate => Err(invalid(format!(
+            Some((staged_id, server_id)) if staged_id != server_id => Err(invalid(format!(
                 "these files have the machine id {}, and the server has {}; name the machine from which it has come",
-                quoted(new),
-                quoted(candidate)
+                quoted(staged_id),
+                quoted(server_id)
             ))),
             Some(_) | None => Ok(()),
         }
@@ -157,11 +163,11 @@ impl Drop for Staged {
 /// Reads NUL-terminated paths up to the first empty one.
 fn read_removed(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
-    let mut left = Listing::MAX_BYTES;
+    let mut bytes_left = Listing::MAX_BYTES;
     loop {
         let mut path = Vec::new();
-        let length = input.take(left).read_until(0, &mut path)?;
-        left = left.saturating_sub((length + size_of::<PathBuf>()) as u64);
+        let length = input.take(bytes_left).read_until(0, &mut path)?;
+        bytes_left = bytes_left.saturating_sub((length + size_of::<PathBuf>()) as u64);
         match path.strip_suffix(b"\0") {
             Some([]) => return Ok(paths),
             Some(path) => match safe_relative_path(Path::new(OsStr::from_bytes(path)))? {
@@ -170,7 +176,7 @@ fn read_removed(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
                 }
                 path => paths.push(path),
             },
-            None if left == 0 => return Err(bad_data("they are too many")),
+            None if bytes_left == 0 => return Err(bad_data("they are too many")),
             None => return Err(io::ErrorKind::UnexpectedEof.into()),
         }
     }
@@ -207,19 +213,19 @@ fn merge(from: &OwnedFd, into: &OwnedFd, depth: usize) -> io::Result<()> {
         .collect::<io::Result<_>>()?;
     for name in names {
         let [new, old] = [from, into].map(|folder| records::path_of(folder).join(&name));
-        let state = fs::symlink_metadata(&new)?;
-        if state.is_dir() && is_folder(&old) {
+        let metadata = fs::symlink_metadata(&new)?;
+        if metadata.is_dir() && is_folder(&old) {
             merge(&folder::open(&new)?, &folder::open(&old)?, depth + 1)?;
             for (name, _) in attributes::read(&old, FIRST_ID)? {
                 rustix::fs::lremovexattr(&old, &name)?;
             }
-            access_of(&state).apply(&old)?;
+            access_of(&metadata).apply(&old)?;
             for (name, value) in attributes::read(&new, FIRST_ID)? {
                 attributes::set(&old, &name, &value, Role::Server)?;
             }
-            File::open(&old)?.set_modified(state.modified()?)?;
+            File::open(&old)?.set_modified(metadata.modified()?)?;
         } else {
-            if state.is_dir() || is_folder(&old) {
+            if metadata.is_dir() || is_folder(&old) {
                 records::remove(&old)?;
             }
             fs::rename(&new, &old)?;
@@ -228,12 +234,12 @@ fn merge(from: &OwnedFd, into: &OwnedFd, depth: usize) -> io::Result<()> {
     Ok(())
 }
 
-fn access_of(state: &Metadata) -> Access {
-    let [uid, gid] = [state.uid(), state.gid()].map(|id| id.saturating_sub(FIRST_ID));
+fn access_of(metadata: &Metadata) -> Access {
+    let [uid, gid] = [metadata.uid(), metadata.gid()].map(|id| id.saturating_sub(FIRST_ID));
     Access {
         uid,
         gid,
-        mode: state.mode() & 0o7777,
+        mode: metadata.mode() & 0o7777,
     }
 }
 
@@ -247,28 +253,28 @@ pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Res
         .unwrap_or_default();
     out.write_all(&Listing::first_record(now))
         .failed_to(ACTION)?;
-    folder::visit_all(&top, context, |path, state| {
-        let kind = state.file_type();
-        let Access { uid, gid, mode } = access_of(state);
+    folder::visit_all(&top, context, |path, metadata| {
+        let kind = metadata.file_type();
+        let Access { uid, gid, mode } = access_of(metadata);
         let kinds = [
             (kind.is_file(), 'f'),
             (kind.is_dir(), 'd'),
             (kind.is_symlink(), 'l'),
             (kind.is_fifo(), 'p'),
         ];
-        let Some((_, kind)) = kinds.into_iter().find(|(is_so, _)| *is_so) else {
+        let Some((_, kind)) = kinds.into_iter().find(|(is_this_kind, _)| *is_this_kind) else {
             return Ok(());
         };
         let touched = Duration::new(
-            state.ctime().try_into().unwrap_or(0),
-            state.ctime_nsec().try_into().unwrap_or(0),
+            metadata.ctime().try_into().unwrap_or(0),
+            metadata.ctime_nsec().try_into().unwrap_or(0),
         );
         let listed = Listed {
             kind,
             mode,
             owner: (uid, gid),
-            size: state.len(),
-            modified: folder::modified(state),
+            size: metadata.len(),
+            modified: folder::modified(metadata),
             touched,
         };
         out.write_all(&listed.record(path.as_os_str().as_bytes()))
@@ -288,8 +294,8 @@ mod tests {
             ["a b", "c/d"].map(PathBuf::from)
         );
         assert_eq!(input, b"rest");
-        for wrong in ["", "a\0", "a\0b", "../a\0\0", "/\0\0"] {
-            assert!(read_removed(&mut wrong.as_bytes()).is_err(), "{wrong}");
+        for damaged in ["", "a\0", "a\0b", "../a\0\0", "/\0\0"] {
+            assert!(read_removed(&mut damaged.as_bytes()).is_err(), "{damaged}");
         }
     }
 }

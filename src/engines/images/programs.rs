@@ -23,9 +23,9 @@ pub(super) fn install(
 ) -> Result<(), Problem> {
     copy(root, from, Path::new(to))?;
     // `ldd` fails for a static program, which needs no libraries.
-    let listed = program::run(program::command("ldd").arg(from), context).unwrap_or_default();
+    let ldd_output = program::run(program::command("ldd").arg(from), context).unwrap_or_default();
     context.check()?;
-    let mut libraries = listed
+    let mut libraries = ldd_output
         .split_whitespace()
         .filter(|word| word.starts_with('/'))
         .map(Path::new);
@@ -62,6 +62,7 @@ fn loaded_length(file: &File) -> Option<u64> {
     let entry_bytes = number(0x36, 2)?;
     let entries = number(0x38, 2)?;
     (0..entries)
+        // In a program header, `p_offset` is at 0x08 and `p_filesz` at 0x20.
         .map(|entry| table + entry * entry_bytes)
         .try_fold(0, |end: u64, entry| {
             Some(end.max(number(entry + 0x08, 8)? + number(entry + 0x20, 8)?))

@@ -98,21 +98,21 @@ pub(super) fn download(
     );
     command.env("XDG_DATA_HOME", MOUNT_POINT);
     let downloads = folder::open(folder).failed_to("prepare the download")?;
-    let download = CallContext::default();
+    let download_context = CallContext::default();
     let mut interruption = Ok(());
     let mut counted_bytes = 0;
-    let result = program::run_watched(&mut command, &download, || {
+    let result = program::run_watched(&mut command, &download_context, || {
         // Measuring fails if skopeo renames a file meanwhile. The next measurement makes up for it.
         let bytes = folder::measure(&downloads, context)
             .unwrap_or_default()
             .max(counted_bytes);
-        let taken = space_guard.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
+        let space_check = space_guard.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
         if let Err(problem) = context
             .check()
-            .and(taken.map_err(|error| image_problem("measure the pool", error)))
+            .and(space_check.map_err(|error| image_problem("measure the pool", error)))
         {
             interruption = Err(problem);
-            download.cancel();
+            download_context.cancel();
         }
     });
     interruption.and(

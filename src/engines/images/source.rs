@@ -105,15 +105,16 @@ impl<'a> Source<'a> {
 
 fn open(path: &Path) -> io::Result<ImageLocation<'_>> {
     // Refuse the magic links in /proc/self, which would lead to the service's own files.
-    let found = openat2(
+    let descriptor = openat2(
         CWD,
         path,
         OFlags::PATH | OFlags::CLOEXEC,
         Mode::empty(),
         ResolveFlags::NO_MAGICLINKS,
     )?;
-    if fs::metadata(records::path_of(&found))?.is_dir() {
-        return fs::read_dir(records::path_of(&found)).map(|_| ImageLocation::Folder(found, path));
+    if fs::metadata(records::path_of(&descriptor))?.is_dir() {
+        return fs::read_dir(records::path_of(&descriptor))
+            .map(|_| ImageLocation::Folder(descriptor, path));
     }
-    records::reopen_regular_file(&found).map(ImageLocation::File)
+    records::reopen_regular_file(&descriptor).map(ImageLocation::File)
 }

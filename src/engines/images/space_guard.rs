@@ -84,9 +84,9 @@ impl SpaceGuard {
     }
 
     fn count(&mut self, bytes: u64, for_quota: u64) -> io::Result<()> {
-        if let Some((size, taken)) = &mut self.disk {
-            *taken = taken.saturating_add(for_quota);
-            if size.saturating_add(*size / DISK_TOLERANCE_DIVISOR) < *taken {
+        if let Some((size, used_bytes)) = &mut self.disk {
+            *used_bytes = used_bytes.saturating_add(for_quota);
+            if size.saturating_add(*size / DISK_TOLERANCE_DIVISOR) < *used_bytes {
                 return Err(io::Error::other(too_large_for(*size)));
             }
         }
@@ -103,17 +103,17 @@ impl SpaceGuard {
             rustix::fs::syncfs(&self.folder)?;
             self.written_at_last_sync = self.written;
         }
-        let taken = self
+        let used_bytes = self
             .at_start
             .free_bytes
             .saturating_sub(free_bytes(&self.folder)?);
         self.at_start
-            .admit("the image", taken.max(self.written))
+            .admit("the image", used_bytes.max(self.written))
             .map_err(io::Error::other)
     }
 }
 
 fn free_bytes(folder: &File) -> io::Result<u64> {
-    let found = rustix::fs::fstatvfs(folder)?;
-    Ok(found.f_bavail.saturating_mul(found.f_frsize))
+    let stats = rustix::fs::fstatvfs(folder)?;
+    Ok(stats.f_bavail.saturating_mul(stats.f_frsize))
 }

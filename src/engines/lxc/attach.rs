@@ -157,7 +157,8 @@ impl RunningContainer {
         let mut lxc_attach = command.spawn().failed_to("start lxc-attach")?;
         let pidfd =
             pidfd_open(Pid::from_child(&lxc_attach), PidfdFlags::empty()).inspect_err(|_| {
-                let _ended = lxc_attach.kill().and_then(|()| lxc_attach.wait());
+                // Fails only if `lxc-attach` has exited already.
+                let _ = lxc_attach.kill().and_then(|()| lxc_attach.wait());
             });
         let pidfd = pidfd.failed_to("watch lxc-attach")?;
         let program = invocation.words.first().cloned();
@@ -188,7 +189,7 @@ pub(crate) fn pipe(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
 /// service's 077. It closes the service's inherited descriptors, so that the guest gets none.
 fn shell_without_inherited_state() -> Command {
     static INHERITED: LazyLock<Vec<u32>> = LazyLock::new(inherited_descriptors);
-    let closings: String = INHERITED
+    let close_redirections: String = INHERITED
         .iter()
         .map(|number| format!(" {number}>&-"))
         .collect();
@@ -200,7 +201,7 @@ fn shell_without_inherited_state() -> Command {
     });
     command.args([
         "-c",
-        &format!(r#"umask 022; exec{closings}; exec "$@""#),
+        &format!(r#"umask 022; exec{close_redirections}; exec "$@""#),
         "sh",
     ]);
     command
@@ -250,7 +251,8 @@ impl Attached {
     /// Makes `lxc-attach` close the terminal. It would otherwise relay until all processes close
     /// it.
     pub(crate) fn close_terminal(&self) {
-        let _ended = rustix::process::pidfd_send_signal(&self.pidfd, rustix::process::Signal::TERM);
+        // Fails only if `lxc-attach` has exited already.
+        let _ = rustix::process::pidfd_send_signal(&self.pidfd, rustix::process::Signal::TERM);
     }
 
     /// Waits for the command to exit. Processes that it has left behind keep running.
@@ -299,7 +301,8 @@ impl Attached {
         if let Some(lxc_attach) = Process::open(self.lxc_attach.id()) {
             hang_up::end_command(&self.container.server_dir, &lxc_attach, grace);
         }
-        let _ended = self.lxc_attach.kill().and_then(|()| self.lxc_attach.wait());
+        // Fails only if `lxc-attach` has exited already.
+        let _ = self.lxc_attach.kill().and_then(|()| self.lxc_attach.wait());
     }
 
     fn read_log(&self) -> io::Result<String> {

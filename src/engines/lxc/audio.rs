@@ -46,7 +46,7 @@ impl AudioDetector {
 }
 
 fn datagrams(snmp: &str, snmp6: &str) -> u64 {
-    let of_ipv4 = |protocol: &'static str| {
+    let ipv4_counters = |protocol: &'static str| {
         let mut lines = snmp
             .lines()
             .filter_map(move |line| line.strip_prefix(protocol));
@@ -54,11 +54,13 @@ fn datagrams(snmp: &str, snmp6: &str) -> u64 {
         let counts = lines.next().unwrap_or_default();
         names.split_whitespace().zip(counts.split_whitespace())
     };
-    let of_ipv6 = snmp6
+    let ipv6_counters = snmp6
         .lines()
         .filter_map(|line| line.split_once(char::is_whitespace));
-    let all = of_ipv4("Udp: ").chain(of_ipv4("Ip: ")).chain(of_ipv6);
-    let counts = all.filter(|(name, _)| name.ends_with("Datagrams"));
+    let counters = ipv4_counters("Udp: ")
+        .chain(ipv4_counters("Ip: "))
+        .chain(ipv6_counters);
+    let counts = counters.filter(|(name, _)| name.ends_with("Datagrams"));
     counts
         .filter_map(|(_, count)| count.trim().parse().ok())
         .fold(0, u64::wrapping_add)
@@ -70,7 +72,7 @@ mod tests {
 
     #[test]
     fn only_an_unbroken_silence_spares_the_wait() {
-        let listener = AudioDetector::default();
+        let detector = AudioDetector::default();
         let count = Cell::new(7);
         // Returns whether traffic is detected and whether the detector waited, if `passing`
         // datagrams pass during a wait.
@@ -81,7 +83,7 @@ mod tests {
                 count.set(count.get() + passing);
             };
             (
-                listener.counter_advances(|| Some(count.get()), wait),
+                detector.counter_advances(|| Some(count.get()), wait),
                 has_waited,
             )
         };

@@ -48,14 +48,14 @@ struct Freezer {
 /// The cgroup file and the value that limit CPU time. Both cgroup versions count microseconds per
 /// period of 100 ms.
 pub(super) fn cpu_limit(cpus: Option<Cpus>, is_v1: bool) -> (&'static str, String) {
-    let (file, none) = if is_v1 {
+    let (file, unlimited) = if is_v1 {
         ("cpu.cfs_quota_us", "-1")
     } else {
         ("cpu.max", "max")
     };
     (
         file,
-        cpus.map_or(none.to_owned(), |Cpus(hundredths)| {
+        cpus.map_or(unlimited.to_owned(), |Cpus(hundredths)| {
             (u64::from(hundredths) * 1_000).to_string()
         }),
     )
@@ -84,8 +84,9 @@ pub(super) fn limit_monitor(monitor: &Process, cpus: Option<Cpus>) -> Option<std
 pub(crate) fn is_frozen(files: &[PathBuf]) -> bool {
     files.iter().any(|file| {
         let mut text = [0; 64];
-        let _ended = File::open(file).and_then(|mut file| file.read(&mut text));
-        text.starts_with(b"FROZEN") || text.windows(8).any(|words| words == b"frozen 1")
+        // Fails only if the container has ended.
+        let _ = File::open(file).and_then(|mut file| file.read(&mut text));
+        text.starts_with(b"FROZEN") || text.windows(8).any(|window| window == b"frozen 1")
     })
 }
 
@@ -161,13 +162,13 @@ impl<'a> Cgroups<'a> {
         &self,
         work: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let opened = |freezer: Freezer| {
+        let open_switch = |freezer: Freezer| {
             Some((
                 File::options().write(true).open(&freezer.switch).ok()?,
                 freezer,
             ))
         };
-        let Some((switch, freezer)) = self.freezer().and_then(opened) else {
+        let Some((switch, freezer)) = self.freezer().and_then(open_switch) else {
             tracing::warn!("a container has no freezer; its snapshot is crash-consistent");
             return work();
         };
@@ -185,13 +186,14 @@ impl<'a> Cgroups<'a> {
             .stdout(switch)
             .spawn()
             .failed_to("prepare a freeze")?;
-        let (done, is_done) = mpsc::channel::<()>();
+        let (done_sender, done_receiver) = mpsc::channel::<()>();
         thread::scope(|scope| {
-            let is_asked = fs::write(&freezer.switch, freezer.frozen).is_ok();
+            let is_freeze_requested = fs::write(&freezer.switch, freezer.frozen).is_ok();
             scope.spawn(move || {
-                let _done_or_late = is_done.recv_timeout(MAX_FREEZE_TIME);
+                // Wait until the work is done, or the freeze has lasted too long.
+                let _ = done_receiver.recv_timeout(MAX_FREEZE_TIME);
                 // `wait` closes the shell's stdin first, which triggers the thaw.
-                let _thawed = thawer.wait();
+                let _ = thawer.wait();
             });
             let (file, frozen_state) = &freezer.frozen_state;
             let is_frozen = || {
@@ -199,20 +201,21 @@ impl<'a> Cgroups<'a> {
                     .ok()
                     .is_none_or(|text| text.contains(frozen_state))
             };
-            if !(is_asked && wait_for(MAX_FREEZE_TIME, is_frozen)) {
+            if !(is_freeze_requested && wait_for(MAX_FREEZE_TIME, is_frozen)) {
                 tracing::warn!(
                     "could not freeze a container in 10 s; its snapshot is crash-consistent"
                 );
             }
             let result = work();
-            drop(done);
+            drop(done_sender);
             result
         })
     }
 
     pub(super) fn thaw(&self) {
         if let Some(freezer) = self.freezer() {
-            let _ended = fs::write(freezer.switch, freezer.thawed);
+            // Fails only if the container has ended.
+            let _ = fs::write(freezer.switch, freezer.thawed);
         }
     }
 
@@ -273,7 +276,7 @@ impl<'a> Cgroups<'a> {
     }
 
     fn busiest_processes(&self, members: Vec<u32>) -> Vec<engine_protocol::Process> {
-        let before: Vec<_> = members
+        let first_samples: Vec<_> = members
             .into_iter()
             .filter_map(|id| Some((id, Stat::of(id)?.cpu_ticks, Instant::now())))
             .collect();
@@ -291,7 +294,7 @@ impl<'a> Cgroups<'a> {
                 memory_bytes: process.resident_bytes().unwrap_or(0),
             })
         };
-        let mut processes: Vec<_> = before.into_iter().filter_map(measure).collect();
+        let mut processes: Vec<_> = first_samples.into_iter().filter_map(measure).collect();
         processes.sort_by_key(|process| Reverse((process.cpu_permille, process.memory_bytes)));
         processes.truncate(TOP_PROCESSES);
         processes
@@ -300,24 +303,26 @@ impl<'a> Cgroups<'a> {
 
 /// The processes of a cgroup and of those below it.
 fn member_pids(top: &Path) -> Vec<u32> {
-    let mut found = Vec::new();
-    let mut waiting = vec![top.to_owned()];
+    let mut pids = Vec::new();
+    let mut pending_folders = vec![top.to_owned()];
     for _ in 0..MAX_CGROUPS {
-        let Some(folder) = waiting.pop() else { break };
-        let listed = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
-        found.extend(
-            listed
+        let Some(folder) = pending_folders.pop() else {
+            break;
+        };
+        let procs_text = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
+        pids.extend(
+            procs_text
                 .lines()
                 .filter_map(|id| id.parse::<u32>().ok())
-                .take(MAX_PROCESSES - found.len()),
+                .take(MAX_PROCESSES - pids.len()),
         );
         let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
-        let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-        waiting.extend(
-            below
+        let subfolders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+        pending_folders.extend(
+            subfolders
                 .map(|entry| entry.path())
-                .take(MAX_CGROUPS - waiting.len()),
+                .take(MAX_CGROUPS - pending_folders.len()),
         );
     }
-    found
+    pids
 }

@@ -94,34 +94,35 @@ fn services_of(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
     )
 }
 
-/// Finds the first file at or below `place` whose ctime is after a given time. No program can set a
-/// ctime back, and a removal changes the parent's. `path` names `place` in the container.
+/// Finds the first file at or below `host_path` whose ctime is after a given time. No program can
+/// set a ctime back, and a removal changes the parent's. `path` is the same file's path in the
+/// container.
 fn changed_file(
-    server_dir: &Path,
+    host_path: &Path,
     path: &Path,
     since: Duration,
     context: &CallContext,
 ) -> io::Result<Option<PathBuf>> {
     if TRANSIENT_PATHS
         .iter()
-        .any(|passing| path == Path::new(passing))
+        .any(|transient_path| path == Path::new(transient_path))
     {
         return Ok(None);
     }
     context.check().map_err(io::Error::other)?;
-    let state = fs::symlink_metadata(server_dir)?;
-    let seconds = Duration::from_secs(state.ctime().try_into().unwrap_or_default());
+    let metadata = fs::symlink_metadata(host_path)?;
+    let seconds = Duration::from_secs(metadata.ctime().try_into().unwrap_or_default());
     let changed_at =
-        seconds + Duration::from_nanos(state.ctime_nsec().try_into().unwrap_or_default());
+        seconds + Duration::from_nanos(metadata.ctime_nsec().try_into().unwrap_or_default());
     if since <= changed_at || path.components().count() > MAX_DEPTH {
         return Ok(Some(path.to_owned()));
     }
-    if !state.is_dir() {
+    if !metadata.is_dir() {
         return Ok(None);
     }
     // Follow no link: the guest may replace the folder with one meanwhile.
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let folder: OwnedFd = rustix::fs::open(server_dir, flags, Mode::empty())?;
+    let folder: OwnedFd = rustix::fs::open(host_path, flags, Mode::empty())?;
     for entry in fs::read_dir(records::path_of(&folder))? {
         let entry = entry?;
         if let Some(changed) =

@@ -155,7 +155,7 @@ fn nic_lines(definition: &RunConfig, names: &NicNames, nic: &NicConfig) -> Vec<S
             IpNet::V6(address) => ("ipv6", address.to_string()),
         };
         lines.push(format!("{family}.address = {address}"));
-        if definition.default_routes().any(|first| first == config) {
+        if definition.default_routes().any(|route| route == config) {
             lines.push(format!("{family}.gateway = {}", config.gateway));
         }
     }
@@ -190,14 +190,14 @@ impl LiveSettings {
 
     /// Parses an LXC configuration that this module wrote, in this or an earlier version.
     pub(super) fn of(config: &str) -> Self {
-        let mut given = Self::default();
+        let mut settings = Self::default();
         for (key, value) in config.lines().filter_map(|line| line.split_once(" = ")) {
-            let of_nic = key
+            let nic_key = key
                 .strip_prefix("lxc.net.")
                 .and_then(|key| Some(key.split_once('.')?.1));
             let first_word = value.split(' ').next().unwrap_or_default();
-            match (of_nic, given.nics.last_mut()) {
-                (Some("name"), _) => given.nics.push(LxcNic {
+            match (nic_key, settings.nics.last_mut()) {
+                (Some("name"), _) => settings.nics.push(LxcNic {
                     name: value.to_owned(),
                     ..LxcNic::default()
                 }),
@@ -208,10 +208,10 @@ impl LiveSettings {
                 (Some("ipv4.gateway" | "ipv6.gateway"), Some(nic)) => {
                     nic.gateways.extend(value.parse::<IpAddr>())
                 }
-                (None, _) if key.contains(".cpu.") => given.cpu_limit = Some(value.to_owned()),
+                (None, _) if key.contains(".cpu.") => settings.cpu_limit = Some(value.to_owned()),
                 _ => {}
             }
         }
-        given
+        settings
     }
 }

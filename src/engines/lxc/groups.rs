@@ -48,9 +48,9 @@ impl FirstProcess {
             ));
         }
         // A line is `NAME => PATH (ADDRESS)` for a library, and `PATH (ADDRESS)` for the loader.
-        let listed = program::run(program::command("ldd").arg(PERL), &CallContext::default())?;
+        let ldd_output = program::run(program::command("ldd").arg(PERL), &CallContext::default())?;
         let mut config_lines = vec![mount_line(PERL, "perl")];
-        for line in listed.lines() {
+        for line in ldd_output.lines() {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 [name, "=>", path, _] if !name.starts_with('/') => {
                     config_lines.push(mount_line(path, name))
@@ -75,15 +75,20 @@ impl FirstProcess {
 }
 
 fn arguments_with_perl(launch: &Launch) -> Vec<String> {
-    let is_late = |variable: &&String| {
+    let affects_perl = |variable: &&String| {
         PERL_VARIABLE_PREFIXES
             .iter()
-            .any(|start| variable.starts_with(start))
+            .any(|prefix| variable.starts_with(prefix))
     };
-    let late: Vec<String> = launch.environment.iter().filter(is_late).cloned().collect();
+    let deferred_variables: Vec<String> = launch
+        .environment
+        .iter()
+        .filter(affects_perl)
+        .cloned()
+        .collect();
     // The variables that would affect Perl are emptied only for this start. They stay in LXC's
     // configuration, so that later commands in the container get them.
-    let names = late
+    let names = deferred_variables
         .iter()
         .filter_map(|variable| variable.split('=').next());
     let mut arguments: Vec<String> = names
@@ -99,9 +104,9 @@ fn arguments_with_perl(launch: &Launch) -> Vec<String> {
         launch.uid.to_string(),
         launch.gid.to_string(),
         groups.join(" "),
-        late.len().to_string(),
+        deferred_variables.len().to_string(),
     ]);
-    [arguments, late, launch.command.clone()].concat()
+    [arguments, deferred_variables, launch.command.clone()].concat()
 }
 
 fn mount_line(path: &str, name: &str) -> String {

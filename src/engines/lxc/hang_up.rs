@@ -72,7 +72,7 @@ impl AbandonedCommand {
                 && process.ids().len() == 1
                 && process
                     .read("cmdline")
-                    .is_some_and(|words| words.contains("lxc-attach\0--lxcpath="))
+                    .is_some_and(|command_line| command_line.contains("lxc-attach\0--lxcpath="))
         };
         let abandoned = |lxc_attach: Process| {
             let variables = lxc_attach.read("environ")?;
@@ -128,14 +128,14 @@ impl CommandProcesses {
 
     /// Adds the processes that have started since the last search, and forgets those that are gone.
     fn search(&mut self) -> BTreeSet<(u32, u64)> {
-        let mut all: Vec<(u32, Stat)> = all_pids()
+        let mut processes: Vec<(u32, Stat)> = all_pids()
             .filter_map(|id| Some((id, Stat::of(id)?)))
             .collect();
         // Sort by start time, so that a parent comes before its children.
-        all.sort_by_key(|(id, stat)| (stat.started_ticks, *id));
+        processes.sort_by_key(|(id, stat)| (stat.started_ticks, *id));
         let known = std::mem::take(&mut self.ids_and_start_times);
         let mut ids = BTreeSet::new();
-        for (id, stat) in all {
+        for (id, stat) in processes {
             let key = (id, stat.started_ticks);
             if known.contains(&key)
                 || ids.contains(&stat.parent)

@@ -50,7 +50,7 @@ impl Invocation {
         } else {
             account.home
         };
-        let of_account = [
+        let account_variables = [
             ("HOME", home),
             ("USER", account.name),
             ("LOGNAME", account.name),
@@ -64,15 +64,16 @@ impl Invocation {
                     .iter()
                     .any(|text| text.split('=').next() == Some(name))
         };
-        let usual = of_account
+        let default_variables = account_variables
             .into_iter()
             .filter(|(name, _)| !is_set_by_image(name));
-        let usual = usual.chain(exec.terminal.map(|_| ("TERM", "xterm-256color")));
-        let variables = usual
+        let default_variables =
+            default_variables.chain(exec.terminal.map(|_| ("TERM", "xterm-256color")));
+        let variables = default_variables
             .map(|(name, value)| format!("{name}={value}"))
             .chain(exec.env.clone())
             .collect();
-        let words = match exec.command.as_slice() {
+        let arguments = match exec.command.as_slice() {
             [] if files.is_program(FALLBACK_SHELL) => {
                 owned(&[FALLBACK_SHELL, "-c", LOGIN_SCRIPT, shell])
             }
@@ -84,7 +85,7 @@ impl Invocation {
             gid: account.gid,
             final_uid: account.uid,
             variables,
-            words,
+            words: arguments,
             warning: None,
         };
         if account.uid != 0 {
@@ -177,7 +178,7 @@ fn check(exec: &Exec) -> Result<(), Problem> {
     match exec
         .env
         .iter()
-        .find(|text| text.find('=').is_none_or(|at| at == 0))
+        .find(|text| text.find('=').is_none_or(|index| index == 0))
     {
         Some(text) => Err(invalid(format!(
             "{} is not a variable; write it as NAME=value",

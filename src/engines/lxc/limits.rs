@@ -70,8 +70,8 @@ pub(super) fn config_lines(server_dir: &ServerDir) -> Vec<String> {
         ),
     ];
     for device in &limits.devices {
-        let of_device = io_settings(device, limits.io_rate, blkio.is_some());
-        settings.extend(of_device.into_iter().map(|setting| (blkio, setting)));
+        let device_settings = io_settings(device, limits.io_rate, blkio.is_some());
+        settings.extend(device_settings.into_iter().map(|setting| (blkio, setting)));
     }
     let line = |(hierarchy, (file, value)): (Option<&str>, Setting)| {
         let is_certain = hierarchy.is_some() && file == PROCESS_FILE;
@@ -89,13 +89,15 @@ pub(super) fn config_lines(server_dir: &ServerDir) -> Vec<String> {
 /// Whether a cgroup of this hierarchy has the file. The top cgroup lacks most files for limits.
 fn has_file(hierarchy: &str, file: &str) -> bool {
     let top = Path::new(MOUNT).join(hierarchy);
-    let mut below = fs::read_dir(&top)
+    let mut child_cgroups = fs::read_dir(&top)
         .into_iter()
         .flatten()
         .flatten()
         .take(MAX_SEARCHED_ENTRIES);
     let is_known = held(&WRITTEN_FILES).contains(file);
-    is_known || top.join(file).exists() || below.any(|entry| entry.path().join(file).exists())
+    is_known
+        || top.join(file).exists()
+        || child_cgroups.any(|entry| entry.path().join(file).exists())
 }
 
 fn swap_setting(memory_bytes: u64, swap_bytes: u64, is_v1: bool) -> Setting {
@@ -230,11 +232,11 @@ impl Cgroup {
     fn limit_memory(&self, server_dir: &ServerDir, limits: &Limits) -> Result<(), Problem> {
         let is_tight = |limit: u64, used: u64| limit < used.saturating_add(used / 4);
         let (used, swapped) = self.memory_and_swap_use();
-        let present = self.memory_limit();
+        let current_limit = self.memory_limit();
         // Swapped pages above the new swap limit would have to fit into memory.
-        let returning = swapped.saturating_sub(limits.swap_bytes);
-        if (limits.memory_bytes < present || returning > 0)
-            && is_tight(limits.memory_bytes, used + returning)
+        let swap_in_bytes = swapped.saturating_sub(limits.swap_bytes);
+        if (limits.memory_bytes < current_limit || swap_in_bytes > 0)
+            && is_tight(limits.memory_bytes, used + swap_in_bytes)
         {
             tracing::warn!("vps" = %server_dir.server, "the lower limits for memory and swap apply at the next start");
             return Ok(());
@@ -246,7 +248,7 @@ impl Cgroup {
             return self.write(&memory);
         }
         // Order the writes so that cgroup v1's memory+swap limit is never below the memory limit.
-        let in_order = if present < limits.memory_bytes {
+        let in_order = if current_limit < limits.memory_bytes {
             [swap, memory]
         } else {
             [memory, swap]
@@ -255,14 +257,17 @@ impl Cgroup {
     }
 
     fn limit_io(&self, limits: &Limits) -> Result<(), Problem> {
-        let present = self.read(if self.is_v1 {
+        let current_settings = self.read(if self.is_v1 {
             IO_FILES_V1[0]
         } else {
             IO_FILE_V2
         });
-        let former = present.lines().filter_map(|line| line.split(' ').next());
+        let limited_devices = current_settings
+            .lines()
+            .filter_map(|line| line.split(' ').next());
         let mut settings = Vec::new();
-        for device in former.filter(|device| !limits.devices.iter().any(|wanted| wanted == device))
+        for device in
+            limited_devices.filter(|device| !limits.devices.iter().any(|wanted| wanted == device))
         {
             settings.extend(io_settings(device, None, self.is_v1));
         }
@@ -272,9 +277,9 @@ impl Cgroup {
         if self.is_v1 && !limits.devices.is_empty() {
             // In cgroup v1 a child cgroup would escape this limit, so forbid the guest to create
             // any.
-            let closed = chown(&self.folder, Some(0), Some(0))
+            let restricted = chown(&self.folder, Some(0), Some(0))
                 .and_then(|()| fs::set_permissions(&self.folder, Permissions::from_mode(0o755)));
-            closed.failed_to("protect the container's limit for I/O")?;
+            restricted.failed_to("protect the container's limit for I/O")?;
         }
         settings.iter().try_for_each(|setting| self.write(setting))
     }

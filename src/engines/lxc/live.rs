@@ -36,20 +36,20 @@ impl Container {
     /// Whether the container has rebooted since its settings were last changed.
     pub(super) fn is_outdated(&self) -> bool {
         self.last_change()
-            .is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
+            .is_some_and(|change| self.init().is_some_and(|init| init.id() != change.init))
     }
 
     pub(super) fn needs_reconfiguration(&self, definition: &RunConfig) -> bool {
         self.is_outdated()
-            || self.last_change().is_some_and(|changed| !changed.is_done)
-            || self.current_settings().is_some_and(|given| {
-                given != LiveSettings::from_definition(definition, &self.nic_names())
+            || self.last_change().is_some_and(|change| !change.is_done)
+            || self.current_settings().is_some_and(|current| {
+                current != LiveSettings::from_definition(definition, &self.nic_names())
             })
     }
 
     /// Makes sure that the next reboot shows as [`Self::is_outdated`].
     pub(super) fn watch_for_reboot(&self) -> Result<(), Problem> {
-        let (None, Some(init), Some(given)) =
+        let (None, Some(init), Some(current)) =
             (self.last_change(), self.init(), self.current_settings())
         else {
             return Ok(());
@@ -57,7 +57,7 @@ impl Container {
         let unchanged = AppliedChange {
             init: init.id(),
             is_done: true,
-            given,
+            given: current,
         };
         records::replace_without_sync(&self.server_dir.folder.join(FILE), &unchanged)
     }
@@ -80,41 +80,41 @@ impl Container {
 
     /// Applies `definition` to the running container. Safe to repeat after a failure at any point.
     pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
-        let ended = || failed("the container has ended");
-        let init = self.init().ok_or_else(ended)?;
+        let ended_error = || failed("the container has ended");
+        let init = self.init().ok_or_else(ended_error)?;
         let wanted = LiveSettings::from_definition(definition, &self.nic_names());
-        let note = |given: &LiveSettings, is_done| {
+        let record_change = |settings: &LiveSettings, is_done| {
             let changed = AppliedChange {
                 init: init.id(),
                 is_done,
-                given: given.clone(),
+                given: settings.clone(),
             };
             records::replace_without_sync(&self.server_dir.folder.join(FILE), &changed)
         };
-        let mut then = self.current_settings().unwrap_or_default();
-        then.nics = self.replace_nics(&init, then.nics, definition)?;
-        then.nics.resize_with(wanted.nics.len(), LxcNic::default);
-        for (old, nic) in then.nics.iter_mut().zip(&wanted.nics) {
+        let mut current = self.current_settings().unwrap_or_default();
+        current.nics = self.replace_nics(&init, current.nics, definition)?;
+        current.nics.resize_with(wanted.nics.len(), LxcNic::default);
+        for (old, nic) in current.nics.iter_mut().zip(&wanted.nics) {
             old.name.clone_from(&nic.name);
             old.addresses
                 .retain(|address| !nic.addresses.contains(address));
             old.addresses.extend(&nic.addresses);
         }
         // Record the NICs now, or each retry of a refused address would replace all NICs again.
-        note(&then, false)?;
+        record_change(&current, false)?;
         init.in_network(|| {
-            let nics = || then.nics.iter().zip(&wanted.nics);
+            let nics = || current.nics.iter().zip(&wanted.nics);
             nics()
                 .zip(definition.nics())
                 .try_for_each(|((old, nic), config)| update_addresses(old, nic, config))?;
             nics().try_for_each(|(old, nic)| add_default_routes(old, nic))
         })?;
-        if then.cpu_limit != wanted.cpu_limit {
+        if current.cpu_limit != wanted.cpu_limit {
             self.cgroups()
-                .ok_or_else(ended)?
+                .ok_or_else(ended_error)?
                 .limit_cpus(ServerOption::cpus(&definition.options).copied())?;
         }
-        note(&wanted, true)
+        record_change(&wanted, true)
     }
 
     /// Adds the addresses and default routes that the NICs have lost. A default route that the
@@ -134,8 +134,8 @@ impl Container {
                     .iter()
                     .filter(|network| losses.addresses.contains(&network.addr()))
                 {
-                    let _only_a_duplicate_is_there =
-                        ip(&format!("address delete {address} dev {}", nic.name));
+                    // The address exists only if the kernel has disabled it as a duplicate.
+                    let _ = ip(&format!("address delete {address} dev {}", nic.name));
                     outcome = outcome.and(add_address(&nic.name, *address));
                 }
                 for gateway in nic
@@ -155,37 +155,40 @@ impl Container {
     fn replace_nics(
         &self,
         init: &Process,
-        given: Vec<LxcNic>,
+        current_nics: Vec<LxcNic>,
         definition: &RunConfig,
     ) -> Result<Vec<LxcNic>, Problem> {
         let links = || netlink::links().failed_to("list the host's interfaces");
-        let before = links()?;
-        let found = self.ports(&before)?;
+        let links_before = links()?;
+        let current_ports = self.ports(&links_before)?;
         let files = PortFiles(&self.server_dir.folder);
         // The guest can move a NIC into another namespace. The old port would then lose its filter
         // to the port of the new NIC.
-        let mut moved = files.ports(&before);
-        moved.retain(|port| found.iter().all(|link| link.number != port.number));
-        for port in moved {
+        let mut moved_ports = files.ports(&links_before);
+        moved_ports.retain(|port| current_ports.iter().all(|link| link.number != port.number));
+        for port in moved_ports {
             // After a reboot, the kernel may be removing the port at this moment.
-            let has_gone =
-                || links().is_ok_and(|now| now.iter().all(|link| link.number != port.number));
+            let has_gone = || {
+                links().is_ok_and(|current_links| {
+                    current_links.iter().all(|link| link.number != port.number)
+                })
+            };
             ports::remove(port)
                 .or_else(|problem| if has_gone() { Ok(()) } else { Err(problem) })?;
         }
         let names = self.nic_names();
-        let is_matched = found.len() == given.len();
+        let is_matched = current_ports.len() == current_nics.len();
         let mut wanted = definition.nics().peekable();
-        let mut given = given.into_iter();
-        let mut kept = Vec::new();
-        for port in found {
-            match given.next().filter(|nic| {
+        let mut current_nics = current_nics.into_iter();
+        let mut kept_nics = Vec::new();
+        for port in current_ports {
+            match current_nics.next().filter(|nic| {
                 is_matched
                     && wanted
                         .next_if(|next| names.name_of(next.number) == nic.name)
                         .is_some()
             }) {
-                Some(nic) => kept.push(nic),
+                Some(nic) => kept_nics.push(nic),
                 None => ports::remove(port)?,
             }
         }
@@ -194,19 +197,19 @@ impl Container {
                 init.id(),
                 &names.name_of(nic.number),
                 nic,
-                ports::mtu_of(&before, bridge)?,
+                ports::mtu_of(&links_before, bridge)?,
             )?;
         }
-        let after = links()?;
+        let links_after = links()?;
         let bridges = definition
             .nics()
             .filter_map(|nic| Some((nic.number, nic.bridge.as_ref()?)));
-        for (port, (number, bridge)) in self.ports(&after)?.into_iter().zip(bridges) {
-            if !ports::is_plugged(&after, port, Some(bridge)) {
-                files.attach(number, &after, port, bridge)?;
+        for (port, (number, bridge)) in self.ports(&links_after)?.into_iter().zip(bridges) {
+            if !ports::is_plugged(&links_after, port, Some(bridge)) {
+                files.attach(number, &links_after, port, bridge)?;
             }
         }
-        Ok(kept)
+        Ok(kept_nics)
     }
 }
 
@@ -240,22 +243,23 @@ fn update_addresses(old: &LxcNic, nic: &LxcNic, config: &NicConfig) -> Result<()
         .iter()
         .filter(|gateway| !nic.gateways.contains(gateway))
     {
-        let _gone_with_its_address = ip(&format!("route delete default via {gateway} dev {name}"));
+        // Fails if the route was removed together with its address.
+        let _ = ip(&format!("route delete default via {gateway} dev {name}"));
     }
     Ok(())
 }
 
 /// Adds a default route for each gateway that the NIC did not have before.
 fn add_default_routes(old: &LxcNic, nic: &LxcNic) -> Result<(), Problem> {
-    let mut new = nic
+    let mut new_gateways = nic
         .gateways
         .iter()
         .filter(|gateway| !old.gateways.contains(gateway));
-    new.try_for_each(|gateway| set_default_route("replace", nic, *gateway))
+    new_gateways.try_for_each(|gateway| set_default_route("replace", nic, *gateway))
 }
 
 fn add_address(nic_name: &str, address: IpNet) -> Result<(), Problem> {
-    let more = if matches!(address, IpNet::V4(_)) {
+    let options = if matches!(address, IpNet::V4(_)) {
         "broadcast +"
     } else {
         "nodad"
@@ -265,9 +269,11 @@ fn add_address(nic_name: &str, address: IpNet) -> Result<(), Problem> {
             "the server does not take the address {address}: {problem}"
         ))
     };
-    ip(&format!("address replace {address} {more} dev {nic_name}"))
-        .map(drop)
-        .map_err(refused)
+    ip(&format!(
+        "address replace {address} {options} dev {nic_name}"
+    ))
+    .map(drop)
+    .map_err(refused)
 }
 
 /// Sets a default route. `verb` is the subcommand of `ip route`.

@@ -62,11 +62,11 @@ pub(crate) fn cause_of_end(folder: &Path, id: u32) -> ExitCause {
 }
 
 fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
-    let start = format!("Child <{id}> ended on ");
-    let how = messages(log)
+    let prefix = format!("Child <{id}> ended on ");
+    let ending = messages(log)
         .rev()
-        .find_map(|(_, message)| message.strip_prefix(&start));
-    let Some(how) = how else {
+        .find_map(|(_, message)| message.strip_prefix(&prefix));
+    let Some(ending) = ending else {
         // LXC does not log the exit code 0.
         let is_success = is_complete && first_process_in(log) == Some(id);
         return if is_success {
@@ -75,11 +75,11 @@ fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
             ExitCause::Unknown
         };
     };
-    match how
+    match ending
         .rsplit_once('(')
         .and_then(|(_, number)| number.strip_suffix(')')?.parse().ok())
     {
-        Some(code) if how.starts_with("error") => ExitCause::Exit(code),
+        Some(code) if ending.starts_with("error") => ExitCause::Exit(code),
         Some(SIGHUP) => ExitCause::Reboot,
         Some(SIGINT) => ExitCause::Exit(0),
         Some(signal) => ExitCause::Signal(signal),
@@ -90,8 +90,9 @@ fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
 /// Truncates a large log, so that a container in a reboot loop cannot fill the host's disk.
 pub(crate) fn limit(folder: &Path) {
     let path = folder.join(FILE);
-    if fs::metadata(&path).is_ok_and(|found| found.len() > MAX_BYTES) {
-        let _tried_again_at_the_next_reboot = File::create(path);
+    if fs::metadata(&path).is_ok_and(|metadata| metadata.len() > MAX_BYTES) {
+        // A failure is retried at the next reboot.
+        let _ = File::create(path);
     }
 }
 

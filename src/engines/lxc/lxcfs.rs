@@ -29,7 +29,8 @@ fn is_answering() -> bool {
     static WAITING: AtomicUsize = AtomicUsize::new(0);
     let (sender, answer) = mpsc::sync_channel(1);
     let read = move || {
-        let _too_late = sender.send(fs::read(format!("{FOLDER}/uptime")).is_ok());
+        // Fails only if the caller has timed out.
+        let _ = sender.send(fs::read(format!("{FOLDER}/uptime")).is_ok());
         WAITING.fetch_sub(1, Ordering::Relaxed);
     };
     if WAITING.fetch_add(1, Ordering::Relaxed) >= MAX_WAITING_THREADS

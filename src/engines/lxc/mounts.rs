@@ -94,14 +94,14 @@ fn cgroups(machine: &Machine) -> Vec<String> {
         return vec![format!("{} {top} none rbind", cgroups::MOUNT)];
     }
     // Mounting cgroup2 sets its options for the whole machine, so reuse the options of PID 1.
-    let first = machine.first_mounts.lines().find_map(|line| {
+    let init_options = machine.first_mounts.lines().find_map(|line| {
         let mut words = line.split(' ').skip(2);
         words
             .next()
             .filter(|kind| *kind == "cgroup2")
             .and(words.next())
     });
-    let options = first.unwrap_or("defaults");
+    let options = init_options.unwrap_or("defaults");
     let hierarchies: Vec<_> = machine
         .membership
         .lines()

@@ -36,11 +36,11 @@ struct Tables {
 }
 
 impl Losses {
-    /// Finds what the container with this first process has lost. Each address family in `given`
-    /// came with a default route.
-    pub(crate) fn of(init: u32, given: &[IpNet], names: &NicNames) -> Option<Self> {
+    /// Finds what the container with this first process has lost. Each address family in
+    /// `configured` came with a default route.
+    pub(crate) fn of(init: u32, configured: &[IpNet], names: &NicNames) -> Option<Self> {
         let read = |name| read_table(init, name);
-        let has_v6 = given.iter().any(|network| network.addr().is_ipv6());
+        let has_v6 = configured.iter().any(|network| network.addr().is_ipv6());
         let read_v6 = |name| {
             if has_v6 {
                 read(name)
@@ -54,12 +54,12 @@ impl Losses {
             if_inet6: read_v6("if_inet6").unwrap_or_default(),
             ipv6_route: read_v6("ipv6_route").unwrap_or_default(),
         };
-        Some(Self::in_tables(&tables, given, names))
+        Some(Self::in_tables(&tables, configured, names))
     }
 
-    fn in_tables(tables: &Tables, given: &[IpNet], names: &NicNames) -> Self {
+    fn in_tables(tables: &Tables, configured: &[IpNet], names: &NicNames) -> Self {
         let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
-        let has_v4 = given.iter().any(|network| network.addr().is_ipv4());
+        let has_v4 = configured.iter().any(|network| network.addr().is_ipv4());
         // A guest that has disabled IPv6 lacks even a link-local address on its NICs.
         let is_nic = |line: &str| {
             line.split_whitespace()
@@ -68,7 +68,7 @@ impl Losses {
         };
         let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_nic);
         let wanted = Vec::from_iter(
-            given
+            configured
                 .iter()
                 .map(IpNet::addr)
                 .filter(|address| address.is_ipv4() || wants_v6),
@@ -141,18 +141,18 @@ fn read_table(process: u32, name: &str) -> Option<String> {
 /// The addresses of a network namespace, from its files `fib_trie` and `if_inet6`.
 fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
     let mut leaf = None;
-    let mut found = BTreeSet::new();
+    let mut addresses = BTreeSet::new();
     for line in routes.lines().map(str::trim) {
         match line.strip_prefix("|-- ") {
             Some(address) => leaf = address.parse::<IpAddr>().ok(),
-            None if line == "/32 host LOCAL" => found.extend(leaf),
+            None if line == "/32 host LOCAL" => addresses.extend(leaf),
             None => {}
         }
     }
     let usable = v6.lines().filter(|line| !is_duplicate(line));
     let v6 = usable.filter_map(|line| u128::from_str_radix(line.get(..32)?, 16).ok());
-    found.extend(v6.map(|bits| IpAddr::from(Ipv6Addr::from(bits))));
-    found
+    addresses.extend(v6.map(|bits| IpAddr::from(Ipv6Addr::from(bits))));
+    addresses
 }
 
 /// Whether duplicate address detection has failed, so that the kernel has permanently disabled the

@@ -52,7 +52,7 @@ impl ReportSocket {
 /// Whether a container comes from a template, or asks for the socket. Other containers may use that
 /// port themselves.
 pub(crate) fn wants_reports(server_dir: &ServerDir) -> bool {
-    let asks = || {
+    let has_marker = || {
         Some(
             RunningContainer::find(server_dir)
                 .ok()??
@@ -61,7 +61,8 @@ pub(crate) fn wants_reports(server_dir: &ServerDir) -> bool {
                 .exists(REPORTS_MARKER),
         )
     };
-    Launch::read(&server_dir.folder).is_ok_and(|launch| launch.reports_sip) || asks() == Some(true)
+    Launch::read(&server_dir.folder).is_ok_and(|launch| launch.reports_sip)
+        || has_marker() == Some(true)
 }
 
 /// Binds the socket in this thread's network, which must not be the network of LXC's monitor.

@@ -30,8 +30,9 @@ const NO_KEYS: &str = "add_key errno 38\nkeyctl errno 38\nrequest_key errno 38\n
 /// Writes a container's filter. A guest that already has subvolumes may create more, since it
 /// depends on them, as Docker's btrfs driver does.
 pub(super) fn write(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
-    let usual = fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
-    let mut filter = format!("{}\n[all]\n{NO_KEYS}", usual.trim_end());
+    let default_filter =
+        fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
+    let mut filter = format!("{}\n[all]\n{NO_KEYS}", default_filter.trim_end());
     if has_subvolumes(volume) {
         tracing::warn!("vps" = %server_dir.server, "the server has subvolumes; a new one is limited only once noticed");
     } else {

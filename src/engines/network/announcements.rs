@@ -35,7 +35,8 @@ pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
     for (name, mac) in nics {
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "0")
             .failed_to("turn off gratuitous ARP")?;
-        let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
+        // Fails only if IPv6 is disabled.
+        let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
         // A NIC that its guest keeps down cannot be opened, and needs no announcement.
         senders.push((name, mac, open(name).ok()));
     }
@@ -45,7 +46,8 @@ pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
         }
         for (name, mac, sender) in &mut senders {
             ip(&format!("link set dev {name} address {mac}"))?;
-            let _counts_as_lost = sender
+            // A frame that cannot be sent counts as lost.
+            let _ = sender
                 .as_mut()
                 .map(|sender| sender.sendpacket(reverse_request(**mac)));
         }
@@ -92,7 +94,8 @@ pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
         let mut sender =
             open(&name).map_err(|error| failed(format!("cannot send on {name}: {error}")))?;
         // The port drops the frame while the server has no lease.
-        let _counts_as_lost = sender.sendpacket(frame);
+        // A frame that cannot be sent counts as lost.
+        let _ = sender.sendpacket(frame);
     }
     Ok(())
 }

@@ -81,16 +81,17 @@ impl AudioCounters {
     }
 
     pub(crate) fn detach(&mut self, port: u32) {
-        let _counts_nothing_without_a_budget = (self.budgets.remove(&port), SLOT.detach(port));
+        // Failures are harmless: a classifier without a budget counts nothing.
+        let _ = (self.budgets.remove(&port), SLOT.detach(port));
     }
 
     /// Adds to each server the streams of its ports, deletes idle streams, and renews each port's
     /// budget of map entries. `ports` maps a port to its server's index in `servers`.
     pub(crate) fn read(&mut self, ports: &BTreeMap<u32, usize>, servers: &mut [ServerAudio]) {
         let now = self.now();
-        let mut held = BTreeMap::<u32, u32>::new();
+        let mut entries_by_port = BTreeMap::<u32, u32>::new();
         for (map, is_budgeted) in self.maps.iter_mut().zip([true, false]) {
-            let mut idle = Vec::new();
+            let mut idle_keys = Vec::new();
             // The steps are limited, since the iteration restarts whenever a flood evicts its
             // current entry.
             let steps = if is_budgeted {
@@ -102,25 +103,25 @@ impl AudioCounters {
                 BTreeMap::from_iter(map.iter().take(steps as usize).map_while(Result::ok))
             {
                 let port = word(&key, 0);
-                let last = long(&value, 8);
+                let last_packet_at = long(&value, 8);
                 match ports
                     .get(&port)
                     .and_then(|position| servers.get_mut(*position))
                 {
                     // The kernel is counting the stream's first packet at this moment.
-                    Some(_) if last == 0 => {}
-                    Some(server) if now < last + IDLE_MICROS => {
-                        *held.entry(port).or_default() += u32::from(is_budgeted);
+                    Some(_) if last_packet_at == 0 => {}
+                    Some(server) if now < last_packet_at + IDLE_MICROS => {
+                        *entries_by_port.entry(port).or_default() += u32::from(is_budgeted);
                         add(server, &key, &value);
                     }
-                    _ => idle.push(key),
+                    _ => idle_keys.push(key),
                 }
             }
-            for key in idle.iter() {
-                let _best_effort = map.remove(key);
+            for key in idle_keys.iter() {
+                let _ = map.remove(key);
             }
         }
-        let is_crowded = held.values().sum::<u32>() >= MAX_ENTRIES / 2;
+        let is_crowded = entries_by_port.values().sum::<u32>() >= MAX_ENTRIES / 2;
         let share = MAX_ENTRIES / 2 / u32::try_from(ports.len().max(1)).unwrap_or(u32::MAX);
         let limit = if is_crowded {
             share.min(MAX_OF_A_PORT)
@@ -131,13 +132,14 @@ impl AudioCounters {
             let Some(server) = servers.get_mut(*position) else {
                 continue;
             };
-            let is_whole = matches!(self.budgets.get(port, 0), Ok([_, 0]));
+            let has_counted_all = matches!(self.budgets.get(port, 0), Ok([_, 0]));
             // Grant only half of a port's entries at a time, so that a few ports cannot fill the
             // map between two reads.
-            let room = limit
-                .saturating_sub(held.get(port).copied().unwrap_or(0))
+            let budget = limit
+                .saturating_sub(entries_by_port.get(port).copied().unwrap_or(0))
                 .min(MAX_OF_A_PORT / 2);
-            server.is_partial |= self.budgets.insert(port, [room, 0], 0).is_err() || !is_whole;
+            server.is_partial |=
+                self.budgets.insert(port, [budget, 0], 0).is_err() || !has_counted_all;
             server.now = now;
         }
     }
@@ -152,19 +154,19 @@ impl AudioCounters {
 }
 
 fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
-    let half = |offset| u16::from_ne_bytes(bytes(key, offset));
-    let end = |address, port| {
+    let u16_at = |offset| u16::from_ne_bytes(bytes(key, offset));
+    let endpoint_at = |address, port| {
         SocketAddr::new(
             Ipv6Addr::from(bytes::<16>(key, address)).to_canonical(),
-            half(port),
+            u16_at(port),
         )
     };
     let id = StreamId {
-        source: end(4, 40),
-        destination: end(20, 42),
+        source: endpoint_at(4, 40),
+        destination: endpoint_at(20, 42),
         ssrc: word(key, 36),
     };
-    if half(46) != 0 {
+    if u16_at(46) != 0 {
         let words = std::array::from_fn(|index| u32::from_be_bytes(bytes(value, 16 + 4 * index)));
         return server.reports.push((
             id,
@@ -174,10 +176,10 @@ fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
             },
         ));
     }
-    let timing = |at| Timing {
-        variation: long(value, at),
-        most_jitter: word(value, at + 8),
-        late: word(value, at + 12),
+    let timing = |offset| Timing {
+        variation: long(value, offset),
+        most_jitter: word(value, offset + 8),
+        late: word(value, offset + 12),
     };
     let counts = StreamCounts {
         first: long(value, 0),

@@ -194,13 +194,14 @@ impl<'a> HostNetwork<'a> {
 
     /// An interface's addresses, without the IPv6 link-local one that the kernel adds.
     fn addresses_of(&self, link: &Link) -> impl Iterator<Item = IpNet> {
-        let held = self
+        let link_addresses = self
             .addresses
             .iter()
             .filter(move |address| address.link == Some(link.number));
         let is_automatic =
             |net: &IpNet| matches!(net, IpNet::V6(net) if net.addr().is_unicast_link_local());
-        held.map(|address| address.net)
+        link_addresses
+            .map(|address| address.net)
             .filter(move |net| !is_automatic(net))
     }
 
@@ -255,18 +256,19 @@ impl<'a> HostNetwork<'a> {
         {
             return Some(Uplink::Up);
         }
-        let others = self
+        let uplink_ports = self
             .ports(bridge)
             .filter(|port| !ports::is_server_port(port) && !ports::is_probe_port(port));
-        Some(
-            others
-                .map(|port| port.has_carrier)
-                .max()
-                .map_or(
-                    Uplink::NoPort,
-                    |has| if has { Uplink::Up } else { Uplink::Down },
-                ),
-        )
+        Some(uplink_ports.map(|port| port.has_carrier).max().map_or(
+            Uplink::NoPort,
+            |has_carrier| {
+                if has_carrier {
+                    Uplink::Up
+                } else {
+                    Uplink::Down
+                }
+            },
+        ))
     }
 
     fn overlaps(&self, net: IpNet) -> bool {
@@ -275,17 +277,19 @@ impl<'a> HostNetwork<'a> {
 
     /// Describes an address or a route, not made by Palisade, by which the host reaches the range.
     fn describe_route_to_range(&self) -> io::Result<Option<String>> {
-        let describe = |what: &str, prefix: &Prefix| match self.link_of(prefix) {
+        let describe = |kind: &str, prefix: &Prefix| match self.link_of(prefix) {
             Some(link) if self.is_own(link) || link.group == NetworkRouting::DEVICE_GROUP => None,
-            Some(link) => Some(format!("{what} {} on {}", prefix.net, link.name)),
-            None => Some(format!("{what} {}", prefix.net)),
+            Some(link) => Some(format!("{kind} {} on {}", prefix.net, link.name)),
+            None => Some(format!("{kind} {}", prefix.net)),
         };
-        let mut inside = self
+        let mut addresses_in_range = self
             .addresses
             .iter()
             .filter(|address| !self.is_routed && self.range.contains(&address.net.addr()));
-        if let Some(way) = inside.find_map(|address| describe("the address", address)) {
-            return Ok(Some(way));
+        if let Some(description) =
+            addresses_in_range.find_map(|address| describe("the address", address))
+        {
+            return Ok(Some(description));
         }
         let routes = netlink::routes(|net| {
             net.prefix_len() > VPN_DEFAULT_ROUTE_PREFIX_LEN && self.overlaps(net)
@@ -298,12 +302,12 @@ impl<'a> HostNetwork<'a> {
     fn required_action(&self, nic: &NicConfig) -> Result<BridgeAction<'_>, Problem> {
         let bridge = quoted(self.bridge);
         let range = self.range;
-        let waits = |why: &str| {
+        let waiting_error = |why: &str| {
             Err(missing(format!(
                 "the server waits for the bridge {bridge}, {why}"
             )))
         };
-        let way = || {
+        let existing_route = || {
             self.describe_route_to_range()
                 .failed_to("read the host's routes")
         };
@@ -311,12 +315,12 @@ impl<'a> HostNetwork<'a> {
         let is_awaited = nic.awaits_bridge || nic.vlan.is_some();
         match self.link_named(self.bridge) {
             None if is_awaited => {
-                waits("which this host lacks; make it in the host's network setup")
+                waiting_error("which this host lacks; make it in the host's network setup")
             }
-            None => match way()? {
+            None => match existing_route()? {
                 None => Ok(BridgeAction::Bridge),
-                Some(way) => waits(&format!(
-                    "which is not made because this host reaches {range} already, by {way}; \
+                Some(existing_route) => waiting_error(&format!(
+                    "which is not made because this host reaches {range} already, by {existing_route}; \
                      make the bridge in the host's network setup, or give the network another range"
                 )),
             },
@@ -326,22 +330,22 @@ impl<'a> HostNetwork<'a> {
             Some(link) if link.kind != "bridge" => Err(invalid(format!(
                 "the interface {bridge} is not a bridge; name one, such as br0"
             ))),
-            Some(link) if nic.vlan.is_some() && !link.filters_vlans => waits(&format!(
+            Some(link) if nic.vlan.is_some() && !link.filters_vlans => waiting_error(&format!(
                 "which does not keep VLANs apart; run `ip link set {} type bridge vlan_filtering 1`",
                 self.bridge
             )),
             Some(link) if is_awaited || !self.is_own(link) => match link.is_up {
                 true => Ok(BridgeAction::Nothing),
-                false => waits(&format!(
+                false => waiting_error(&format!(
                     "which is down; run `ip link set {} up`",
                     self.bridge
                 )),
             },
             Some(link) if self.has_gateway(link) => Ok(BridgeAction::Repair(link)),
-            Some(link) => match way()? {
+            Some(link) => match existing_route()? {
                 None => Ok(BridgeAction::Repair(link)),
-                Some(way) => waits(&format!(
-                    "which gets no gateway because this host reaches {range} already, by {way}; \
+                Some(existing_route) => waiting_error(&format!(
+                    "which gets no gateway because this host reaches {range} already, by {existing_route}; \
                      give the network another range"
                 )),
             },
@@ -353,11 +357,11 @@ impl<'a> HostNetwork<'a> {
     fn remove_old_gateways(&self) -> Result<(), Problem> {
         // Delete in reverse order: deleting a primary address also deletes its secondaries.
         for link in self.links.iter().filter(|link| self.is_own(link)) {
-            let old: Vec<_> = self
+            let stale_addresses: Vec<_> = self
                 .addresses_of(link)
                 .filter(|net| self.overlaps(*net))
                 .collect();
-            for net in old.iter().rev() {
+            for net in stale_addresses.iter().rev() {
                 ip(&format!("address delete {net} dev {}", link.name))?;
             }
         }

@@ -90,7 +90,8 @@ impl Responder {
                     .answers
                     .reply(&frame, has_ethernet, self.began.elapsed())
                 {
-                    let _the_client_repeats_its_segment = capture.sendpacket(reply);
+                    // If the reply is lost, the client sends its segment again.
+                    let _ = capture.sendpacket(reply);
                 }
             }
         }
@@ -98,8 +99,8 @@ impl Responder {
 }
 
 pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
-    let all = netlink::addresses().failed_to("list the host's addresses")?;
-    Ok(all
+    let addresses = netlink::addresses().failed_to("list the host's addresses")?;
+    Ok(addresses
         .into_iter()
         .map(|prefix| prefix.net.addr())
         .filter(|address| !address.is_loopback())
@@ -112,10 +113,10 @@ pub(crate) fn end(table: &str) -> Result<(), Problem> {
 }
 
 fn listen(device: &str, is_promiscuous: bool) -> Result<Capture<Active>, pcap::Error> {
-    let wanted = Capture::from_device(device)?
+    let builder = Capture::from_device(device)?
         .immediate_mode(true)
         .promisc(is_promiscuous);
-    let mut capture = wanted
+    let mut capture = builder
         .snaplen(FRAME_BYTES)
         .buffer_size(BUFFER_BYTES)
         .open()?
@@ -156,7 +157,7 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
         let seconds = Responder::LONGEST.as_secs();
         format!("set at{version} {{ type ipv{version}_addr; flags interval, timeout; timeout {seconds}s; {elements} }}\n")
     });
-    let table_of = |(family, of_requests, of_refusals)| {
+    let table_of = |(family, request_hook, refusal_hook)| {
         let words = [
             ("$FAMILY", family),
             ("$TABLE", table),
@@ -165,7 +166,7 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
         ];
         let words = words
             .into_iter()
-            .chain([("$REQUESTS", of_requests), ("$REFUSALS", of_refusals)]);
+            .chain([("$REQUESTS", request_hook), ("$REFUSALS", refusal_hook)]);
         words.fold(
             include_str!("challenges/rules.nft").to_owned(),
             |text, (word, value)| text.replace(word, value),

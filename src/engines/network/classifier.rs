@@ -118,9 +118,10 @@ pub(super) fn with_locked_memory<T>(
         current: at_least(limit.current),
         maximum: at_least(limit.maximum),
     };
-    let _needless_since_5_11 = setrlimit(Resource::Memlock, raised);
+    // A failure is harmless since Linux 5.11, which ignores this limit for eBPF.
+    let _ = setrlimit(Resource::Memlock, raised);
     let loaded = load();
-    let _was_not_raised = setrlimit(Resource::Memlock, limit);
+    let _ = setrlimit(Resource::Memlock, limit);
     loaded
 }
 
@@ -145,7 +146,8 @@ fn provide_clsact(port: u32) -> io::Result<()> {
     // The health checks of an earlier version have left the qdisc `ingress`, which has no egress
     // side.
     provide().or_else(|_| {
-        let _has_none = change(RTM_DELQDISC, 0, &qdisc("ingress"));
+        // Fails if the port has no such qdisc.
+        let _ = change(RTM_DELQDISC, 0, &qdisc("ingress"));
         provide()
     })
 }

@@ -154,13 +154,13 @@ impl Classifier {
     /// Fails unless this kernel can attach the classifier. It is tried in a new network namespace.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         let network = private_link::new_namespace()?;
-        let inside = || {
+        let attach_in_namespace = || {
             move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))
                 .failed_to("enter a network")?;
             self.attach(LOOPBACK, Existing::Replace)
                 .failed_to("attach the classifier for leases")
         };
-        thread::scope(|scope| scope.spawn(inside).join())
+        thread::scope(|scope| scope.spawn(attach_in_namespace).join())
             .unwrap_or_else(|_| Err(failed("a thread failed")))
     }
 
@@ -211,7 +211,8 @@ impl Classifier {
     }
 
     pub(crate) fn forget(&mut self, port: u32) {
-        let _had_no_deadline = (self.deadlines.remove(&port), self.fences.remove(&port));
+        // These fail only if the port has no such entry.
+        let _ = (self.deadlines.remove(&port), self.fences.remove(&port));
     }
 
     /// The ports that have a deadline, whichever process has set it.

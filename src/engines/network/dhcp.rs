@@ -33,14 +33,14 @@ const COMMON_SETTINGS: &str = "port=0\nbind-dynamic\nexcept-interface=lo\ndhcp-a
 /// The first IPv4 address of each NIC that is on a bridge of Palisade's own, or on one that it
 /// would make.
 fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
-    let first = |nic: &NicConfig| {
+    let first_ipv4_config = |nic: &NicConfig| {
         definition
             .addresses()
             .find(|config| config.number == nic.number && config.gateway.is_ipv4())
     };
     let candidates = definition
         .nics()
-        .filter_map(first)
+        .filter_map(first_ipv4_config)
         .filter(|nic| !nic.awaits_bridge && nic.vlan.is_none());
     candidates
         .filter_map(|config| Some((config.bridge.as_deref()?, config)))
@@ -79,21 +79,22 @@ pub(crate) fn follow(
 ) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _guard = held(&ONE_AT_A_TIME);
-    let home = directory.join(FOLDER);
-    let present = fs::read_dir(&home).into_iter().flatten().flatten();
-    let mut wanted = BTreeMap::from_iter(
-        present.filter_map(|entry| Some((entry.file_name().into_string().ok()?, String::new()))),
+    let dhcp_folder = directory.join(FOLDER);
+    let bridge_folders = fs::read_dir(&dhcp_folder).into_iter().flatten().flatten();
+    let mut hosts_by_bridge = BTreeMap::from_iter(
+        bridge_folders
+            .filter_map(|entry| Some((entry.file_name().into_string().ok()?, String::new()))),
     );
     for definition in running() {
         for (bridge, config) in served(&definition) {
-            *wanted.entry(bridge.to_owned()).or_default() +=
+            *hosts_by_bridge.entry(bridge.to_owned()).or_default() +=
                 &(settings_of(&definition, config) + &link_settings(bridge, config));
         }
     }
     let outcomes = Vec::from_iter(
-        wanted
+        hosts_by_bridge
             .iter()
-            .map(|(bridge, hosts)| serve(&home.join(bridge), bridge, hosts)),
+            .map(|(bridge, hosts)| serve(&dhcp_folder.join(bridge), bridge, hosts)),
     );
     outcomes.into_iter().collect()
 }
@@ -146,7 +147,7 @@ fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
             OWNERS.contains(&user)
         })
     {
-        if fs::read_to_string(&file).is_ok_and(|found| found == text) {
+        if fs::read_to_string(&file).is_ok_and(|current_text| current_text == text) {
             return Ok(());
         }
         server.kill();

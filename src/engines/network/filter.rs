@@ -60,9 +60,9 @@ pub(crate) fn lxc_lines(name: &str, definition: &RunConfig) -> Vec<String> {
         .enumerate()
         .filter(|(_, nic)| nic.bridge.is_some());
     bridged
-        .map(|(at, nic)| {
+        .map(|(index, nic)| {
             format!(
-                "net.{at}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}",
+                "net.{index}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}",
                 nic.number
             )
         })
@@ -71,12 +71,12 @@ pub(crate) fn lxc_lines(name: &str, definition: &RunConfig) -> Vec<String> {
 
 /// Whether LXC makes ports for this configuration without the script, as for an earlier version's.
 pub(crate) fn lacks_script(config: &str) -> bool {
-    let has = |key| {
+    let has_net_key = |key| {
         config
             .lines()
             .any(|line| line.starts_with("lxc.net.") && line.contains(key))
     };
-    has(".link = ") && !has(".script.up = ")
+    has_net_key(".link = ") && !has_net_key(".script.up = ")
 }
 
 /// The files that describe a server's ports. The path is the server's folder.
@@ -114,7 +114,8 @@ impl PortFiles<'_> {
 
     fn note(self, name: &str, is_true: bool) {
         let path = self.path(name);
-        let _noted_at_the_next_repair = if is_true {
+        // After a failure, the next repair records the state again.
+        let _ = if is_true {
             fs::write(path, "")
         } else {
             records::remove(&path)
@@ -231,8 +232,8 @@ impl PortFiles<'_> {
 
     /// Adds the script's output to the problem of a failed start, since LXC does not log it.
     pub(crate) fn explain(self, problem: Problem) -> Problem {
-        let printed = fs::read_to_string(self.path(ERRORS)).unwrap_or_default();
-        match printed.lines().next() {
+        let script_output = fs::read_to_string(self.path(ERRORS)).unwrap_or_default();
+        match script_output.lines().next() {
             Some(cause) => Problem::new(
                 problem.code,
                 format!("{}; its port: {cause}", problem.detail),
@@ -258,7 +259,7 @@ fn script(rules: &PortRules) -> String {
         "detach=; [ ! -e ports/$card.port ] || detach='{}'",
         rules.detach()
     ));
-    let or_go_on = if rules.is_needed {
+    let ignore_failure = if rules.is_needed {
         ""
     } else {
         " 2>/dev/null || true"
@@ -271,7 +272,7 @@ fn script(rules: &PortRules) -> String {
     ));
     let load = rules.without_inbound().load("$port");
     lines.push(format!(
-        "nft --file - <<END{or_go_on}\n$detach\n{load}END\n"
+        "nft --file - <<END{ignore_failure}\n$detach\n{load}END\n"
     ));
     lines.join("\n")
 }

@@ -75,7 +75,7 @@ impl GuardTables {
             return self.remove().map(|()| Vec::new());
         }
         let is_stored = state.guard == guard && self.record.exists();
-        let stored = if is_stored {
+        let write_result = if is_stored {
             Ok(())
         } else {
             records::write(&self.record, &guard)
@@ -83,7 +83,7 @@ impl GuardTables {
         state.must_forget |= openings(&state.guard) != openings(&guard);
         state.guard = guard;
         // Load the rules even if storing them has failed, for example on a full disk.
-        self.load(&mut state).and(stored)?;
+        self.load(&mut state).and(write_result)?;
         self.reports(&state.guard)
             .failed_to("read what guests have sent to hosts and private networks")
     }
@@ -146,17 +146,20 @@ impl GuardTables {
             ("dropped_private", Filtered::PrivateNetwork),
         ];
         let mut reports = BTreeMap::<ServerId, Vec<Filtered>>::new();
-        for (set, kind) in kinds {
-            let mut met = BTreeMap::<ServerId, BTreeSet<Filtered>>::new();
+        for (set, describe) in kinds {
+            let mut dropped_by_server = BTreeMap::<ServerId, BTreeSet<Filtered>>::new();
             for family in FAMILIES {
                 let keys = nftables::elements_in(family, &self.table, set)?;
                 for (source, target, port) in keys.iter().filter_map(|key| dropped(key)) {
                     if let Some(server) = servers.get(&source) {
-                        met.entry(*server).or_default().insert(kind(target, port));
+                        dropped_by_server
+                            .entry(*server)
+                            .or_default()
+                            .insert(describe(target, port));
                     }
                 }
             }
-            for (server, packets) in met {
+            for (server, packets) in dropped_by_server {
                 reports
                     .entry(server)
                     .or_default()
@@ -199,11 +202,11 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
 }
 
 fn openings(guard: &Guard) -> Vec<&[ReachRule]> {
-    let all = guard
+    let per_network = guard
         .networks
         .iter()
         .map(|network| network.reaches.as_slice());
-    all.filter(|reaches| !reaches.is_empty()).collect()
+    per_network.filter(|reaches| !reaches.is_empty()).collect()
 }
 
 /// Reads source, destination and port from a key. The kernel pads a port to four bytes.

@@ -69,32 +69,32 @@ impl HostInterface {
         network: &ProbedNetwork,
     ) -> Option<Self> {
         let bridge = ports::named(links, &network.bridge)?;
-        let on = |link: &Link| {
+        let subnets_on = |link: &Link| {
             let number = link.number;
             addresses
                 .iter()
                 .filter(move |prefix| prefix.link == Some(number))
                 .map(|prefix| prefix.net)
         };
-        let near = |link: &Link| on(link).find(|subnet| subnet.contains(&network.gateway));
+        let gateway_subnet_on =
+            |link: &Link| subnets_on(link).find(|subnet| subnet.contains(&network.gateway));
         let link = match network.vlan {
             Some(_) => links.iter().find(|link| {
                 link.kind == "vlan"
                     && link.parent == Some(bridge.number)
                     && link.is_up
-                    && near(link).is_some()
+                    && gateway_subnet_on(link).is_some()
             })?,
-            None if !bridge.filters_vlans || near(bridge).is_some() => bridge,
+            None if !bridge.filters_vlans || gateway_subnet_on(bridge).is_some() => bridge,
             None => return None,
         };
-        let address =
-            near(link)
-                .into_iter()
-                .chain(on(link))
-                .find_map(|subnet| match subnet.addr() {
-                    IpAddr::V4(address) => Some(address),
-                    IpAddr::V6(_) => None,
-                });
+        let address = gateway_subnet_on(link)
+            .into_iter()
+            .chain(subnets_on(link))
+            .find_map(|subnet| match subnet.addr() {
+                IpAddr::V4(address) => Some(address),
+                IpAddr::V6(_) => None,
+            });
         Some(Self {
             name: link.name.clone(),
             mac: link.mac?,
@@ -105,8 +105,8 @@ impl HostInterface {
     /// Opens the interface for sending, and for receiving the answers to probes.
     pub(crate) fn listen(&self) -> Result<Capture<Active>, Problem> {
         let open = || {
-            let wanted = Capture::from_device(self.name.as_str())?.immediate_mode(true);
-            wanted
+            let builder = Capture::from_device(self.name.as_str())?.immediate_mode(true);
+            builder
                 .snaplen(FRAME_BYTES.into())
                 .buffer_size(BUFFER_BYTES)
                 .open()?

@@ -26,11 +26,11 @@ pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
         .into_iter()
         .partition(|link| is_server_port(link) || is_probe_port(link));
     // A bridge without an address of its own borrows that of a port, which changes at each start.
-    let borrowed: BTreeSet<_> = ports.iter().filter_map(|port| port.mac).collect();
+    let port_macs: BTreeSet<_> = ports.iter().filter_map(|port| port.mac).collect();
     let host_macs = host_links
         .iter()
         .filter_map(|link| link.mac)
-        .filter(|mac| !borrowed.contains(mac));
+        .filter(|mac| !port_macs.contains(mac));
     let mut macs = BTreeSet::new();
     for mac in routers
         .chain(host_macs)

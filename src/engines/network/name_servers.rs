@@ -12,8 +12,8 @@ const HOST_FILES: [&str; 3] = [
 ];
 
 /// The name servers of a guest: those of its networks, or else those of its host.
-pub(crate) fn of_guest(of_networks: &[IpAddr]) -> Vec<IpAddr> {
-    match of_networks {
+pub(crate) fn of_guest(network_servers: &[IpAddr]) -> Vec<IpAddr> {
+    match network_servers {
         [] => first_usable(
             HOST_FILES
                 .iter()

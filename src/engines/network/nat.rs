@@ -77,8 +77,8 @@ impl Nat {
     pub(crate) fn apply(&self, definition: &RunConfig) -> Result<(), Problem> {
         check(definition)?;
         let mut applied = held(&self.applied);
-        let before = self.recorded();
-        let mut networks = before.clone();
+        let old_networks = self.recorded();
+        let mut networks = old_networks.clone();
         let mut has_nat = false;
         // Skip isolated NICs, as in a test boot: they do not carry their network's NAT setting.
         for config in definition
@@ -100,14 +100,14 @@ impl Nat {
                 "a host has at most {MAX_NETWORKS} networks with NAT"
             )));
         }
-        if networks != before {
+        if networks != old_networks {
             records::replace_without_sync(&self.directory.join(RECORD_FILE), &networks)?;
         }
         if has_nat {
             return self.write_table(&networks, &mut applied);
         }
         // A server without NAT starts even if an old rule cannot be removed yet.
-        if networks != before
+        if networks != old_networks
             && let Err(problem) = self.write_table(&networks, &mut applied)
         {
             tracing::warn!("cannot turn NAT off: {problem}");
@@ -249,8 +249,8 @@ fn is_set(path: &str, value: &str) -> bool {
 /// `accept_ra` is 2, and would lose its default route. So the interfaces that accept them get that
 /// value first, except for those on which only servers could send one.
 fn forward_ipv6() -> Result<(), Problem> {
-    let switch = format!("{IPV6_SETTINGS}/all/forwarding");
-    if is_set(&switch, "1") {
+    let forwarding_path = format!("{IPV6_SETTINGS}/all/forwarding");
+    if is_set(&forwarding_path, "1") {
         return Ok(());
     }
     let links = netlink::links().failed_to("list the host's interfaces")?;
@@ -263,5 +263,5 @@ fn forward_ipv6() -> Result<(), Problem> {
             fs::write(setting("accept_ra"), "2").failed_to("keep router advertisements")?;
         }
     }
-    fs::write(switch, "1").failed_to("turn on forwarding for IPv6")
+    fs::write(forwarding_path, "1").failed_to("turn on forwarding for IPv6")
 }

@@ -169,10 +169,10 @@ fn without_tag(frame: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn listen(device: &Link, vlan: Option<u16>) -> Result<Capture<Active>, pcap::Error> {
-    let wanted = Capture::from_device(device.name.as_str())?
+    let builder = Capture::from_device(device.name.as_str())?
         .immediate_mode(true)
         .snaplen(FRAME_BYTES);
-    let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
+    let mut capture = builder.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
     let tag = vlan
         .map(|vlan| format!("vlan {vlan} and "))
         .unwrap_or_default();
@@ -199,15 +199,16 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     let key = |address: &IpAddr| (probe.bridge.clone(), probe.vlan, *address);
     let mut results = held(&RESULTS);
     results.retain(|_, outcome| arrived_at < outcome.ended_at);
-    let mut rest = probe.clone();
-    rest.addresses
+    let mut uncached = probe.clone();
+    uncached
+        .addresses
         .retain(|address| !results.contains_key(&key(address)));
-    let answers = if rest.addresses.is_empty() {
+    let answers = if uncached.addresses.is_empty() {
         BTreeSet::new()
     } else {
-        ask_network(&rest)?
+        ask_network(&uncached)?
     };
-    for address in &rest.addresses {
+    for address in &uncached.addresses {
         let holders = answers
             .iter()
             .filter(|(other_address, _)| other_address == address)
@@ -237,19 +238,20 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
     let no_bridge = || missing(format!("this host has no bridge {}", probe.bridge));
     let bridge = ports::named(&links, &probe.bridge).ok_or_else(no_bridge)?;
     let sender = bridge.mac.ok_or_else(no_bridge)?;
-    let unable = |error: pcap::Error| failed(format!("cannot probe on {}: {error}", probe.bridge));
+    let probe_error =
+        |error: pcap::Error| failed(format!("cannot probe on {}: {error}", probe.bridge));
     let mut captures = Vec::new();
     for device in devices_for(&links, bridge, probe.vlan) {
-        captures.push(listen(device, probe.vlan).map_err(unable)?);
+        captures.push(listen(device, probe.vlan).map_err(probe_error)?);
     }
     let mut bridge_addresses = netlink::addresses().failed_to("list the host's addresses")?;
     bridge_addresses.retain(|prefix| prefix.link == Some(bridge.number));
     let frame_for = |address: IpAddr| {
         // An ordinary request claims nothing, and passes the switches that drop probes.
-        let near = bridge_addresses
+        let same_subnet = bridge_addresses
             .iter()
             .find(|prefix| probe.vlan.is_none() && prefix.net.contains(&address));
-        let from = match near.map(|prefix| prefix.net.addr()) {
+        let from = match same_subnet.map(|prefix| prefix.net.addr()) {
             Some(IpAddr::V4(from)) => from,
             Some(IpAddr::V6(_)) | None => Ipv4Addr::UNSPECIFIED,
         };
@@ -272,19 +274,20 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
             .map(|prefix| (prefix.net.addr(), sender)),
     );
     for _ in 0..ROUNDS {
-        let is_open = |address: &IpAddr| answers.iter().all(|(answered, _)| answered != address);
+        let is_unanswered =
+            |address: &IpAddr| answers.iter().all(|(answered, _)| answered != address);
         for frame in probe
             .addresses
             .iter()
             .copied()
-            .filter(is_open)
+            .filter(is_unanswered)
             .filter_map(frame_for)
         {
             await_budget();
             captures
                 .iter_mut()
                 .try_for_each(|capture| capture.sendpacket(frame.as_slice()))
-                .map_err(unable)?;
+                .map_err(probe_error)?;
         }
         thread::sleep(ANSWER_WAIT);
         for capture in &mut captures {

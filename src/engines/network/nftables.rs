@@ -92,18 +92,18 @@ pub(super) fn run(script: &str) -> Result<(), Problem> {
 /// The chains of a table of the family `netdev`, by name.
 pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
     let read = |body: &[u8]| {
-        let of_chain = |wanted| attribute(body.get(NETDEV.len()..)?, wanted);
-        if read_string(of_chain(NFTA_CHAIN_TABLE)) != table {
+        let chain_attribute = |kind| attribute(body.get(NETDEV.len()..)?, kind);
+        if read_string(chain_attribute(NFTA_CHAIN_TABLE)) != table {
             return None;
         }
         let chain = Chain {
             device: read_string(
-                of_chain(NFTA_CHAIN_HOOK).and_then(|hook| attribute(hook, NFTA_HOOK_DEV)),
+                chain_attribute(NFTA_CHAIN_HOOK).and_then(|hook| attribute(hook, NFTA_HOOK_DEV)),
             ),
-            rules: u32::from_be_bytes(*of_chain(NFTA_CHAIN_USE)?.first_chunk()?),
-            notes: read_string(of_chain(NFTA_CHAIN_USERDATA)),
+            rules: u32::from_be_bytes(*chain_attribute(NFTA_CHAIN_USE)?.first_chunk()?),
+            notes: read_string(chain_attribute(NFTA_CHAIN_USERDATA)),
         };
-        Some((read_string(of_chain(NFTA_CHAIN_NAME)), chain))
+        Some((read_string(chain_attribute(NFTA_CHAIN_NAME)), chain))
     };
     Ok(
         query(Some(NETFILTER), NFT_MSG_GETCHAIN, NLM_F_DUMP, &NETDEV, read)?
@@ -141,12 +141,12 @@ fn read_elements(header: [u8; 4], table: &str, set: &str) -> io::Result<Vec<(Vec
         text_attribute(NFTA_SET_ELEM_LIST_SET, set),
     ];
     let read = |body: &[u8]| {
-        let listed = Attributes::of(attribute(
+        let elements = Attributes::of(attribute(
             body.get(NETDEV.len()..)?,
             NFTA_SET_ELEM_LIST_ELEMENTS,
         )?);
         Some(Vec::from_iter(
-            listed.filter_map(|(_, element)| timed_element(element)),
+            elements.filter_map(|(_, element)| timed_element(element)),
         ))
     };
     match query(
@@ -157,7 +157,7 @@ fn read_elements(header: [u8; 4], table: &str, set: &str) -> io::Result<Vec<(Vec
         read,
     ) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        found => found.map(|lists| lists.concat()),
+        result => result.map(|lists| lists.concat()),
     }
 }
 

@@ -39,13 +39,16 @@ pub(crate) fn tap_name(machine: &str, index: usize) -> String {
 }
 
 /// Gives the container of this process another NIC, which is down and in no bridge.
-pub(crate) fn add_nic(process: u32, name: &str, nic: &NicConfig, mtu: u32) -> Result<(), Problem> {
+pub(crate) fn add_nic(pid: u32, name: &str, nic: &NicConfig, mtu: u32) -> Result<(), Problem> {
     let mut random = [0; VETH_NAME_FORMAT.1 / 2];
     getrandom::fill(&mut random)
         .map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
     let port = format!("{}{}", VETH_NAME_FORMAT.0, HEXLOWER.encode(&random));
-    let inside = format!("name {name} address {} mtu {mtu} netns {process}", nic.mac);
-    ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
+    let peer_options = format!("name {name} address {} mtu {mtu} netns {pid}", nic.mac);
+    ip(&format!(
+        "link add name {port} type veth peer {peer_options}"
+    ))
+    .map(drop)
 }
 
 /// Deletes a port. Deleting a veth also deletes its other end, the container's NIC.
@@ -54,13 +57,13 @@ pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
 }
 
 pub(crate) fn is_server_port(link: &Link) -> bool {
-    let is_named = |(start, more)| {
+    let has_name_format = |(prefix, suffix_length)| {
         link.name
-            .strip_prefix(start)
-            .is_some_and(|rest| rest.len() == more)
+            .strip_prefix(prefix)
+            .is_some_and(|rest| rest.len() == suffix_length)
     };
-    (link.kind == "tun" && is_named(TAP_NAME_FORMAT))
-        || (link.kind == "veth" && is_named(VETH_NAME_FORMAT))
+    (link.kind == "tun" && has_name_format(TAP_NAME_FORMAT))
+        || (link.kind == "veth" && has_name_format(VETH_NAME_FORMAT))
 }
 
 /// Whether this is the port from which the fence agent probes a network.
@@ -101,13 +104,13 @@ pub(crate) fn of_namespace<'a>(
 }
 
 pub(crate) fn mtu_of(links: &[Link], bridge: &str) -> Result<u32, Problem> {
-    let gone = || {
+    let bridge_missing = || {
         missing(format!(
             "the server waits for the bridge {}, which has just gone",
             quoted(bridge)
         ))
     };
-    Ok(named(links, bridge).ok_or_else(gone)?.mtu)
+    Ok(named(links, bridge).ok_or_else(bridge_missing)?.mtu)
 }
 
 /// Whether a port is up and in a bridge that is up; `bridge` is that bridge's name, if it is known.

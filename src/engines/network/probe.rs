@@ -80,8 +80,9 @@ impl Probes {
         let probes = Self(new_namespace()?.into());
         // Disable IPv6 in the namespace, so that the kernel neither solicits routers nor configures
         // an address.
-        let silence = || Ok(fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1").ok());
-        inside(&probes.0, silence).map(|_| probes)
+        let disable_ipv6 =
+            || Ok(fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1").ok());
+        inside(&probes.0, disable_ipv6).map(|_| probes)
     }
 
     /// Creates a probe port. Returns its interface index, and a capture of the frames that pass
@@ -101,11 +102,12 @@ impl Probes {
         ip(&format!(
             "link add name {name} type veth peer name {name} address {mac} netns {namespace}"
         ))?;
-        let made = self.plug_in(&name, network, filter);
-        if made.is_err() {
-            let _goes_with_the_namespace = ip(&format!("link delete dev {name}"));
+        let result = self.plug_in(&name, network, filter);
+        if result.is_err() {
+            // If this fails, the port disappears with the namespace.
+            let _ = ip(&format!("link delete dev {name}"));
         }
-        made
+        result
     }
 
     fn plug_in(
@@ -117,7 +119,8 @@ impl Probes {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let port =
             ports::named(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
-        let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1");
+        // Fails on a kernel without IPv6.
+        let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1");
         ports::join(&links, port, &network.bridge, "down")?;
         // With hairpin mode, the bridge forwards a packet back to this port as to any guest's.
         let mut lines = vec![format!("link set dev {name} hairpin on")];
@@ -126,22 +129,23 @@ impl Probes {
             lines.push(format!("vlan add dev {name} vid {vlan} pvid untagged"));
         }
         batch("bridge", &lines)?;
-        let up = || ip(&format!("link set dev {name} up"));
-        up()?;
+        let set_up = || ip(&format!("link set dev {name} up"));
+        set_up()?;
         let capture = || {
-            let wanted = Capture::from_device(name)?
+            let builder = Capture::from_device(name)?
                 .immediate_mode(true)
                 .snaplen(FRAME_BYTES);
-            let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
+            let mut capture = builder.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
             capture
                 .direction(Direction::In)
                 .and_then(|()| capture.filter(filter, true))
                 .map(|()| capture)
         };
-        let opened = || {
-            up().and_then(|_| capture().map_err(|error| failed(format!("cannot listen: {error}"))))
+        let open_capture = || {
+            set_up()
+                .and_then(|_| capture().map_err(|error| failed(format!("cannot listen: {error}"))))
         };
-        inside(&self.0, opened).map(|capture| (port.number, capture))
+        inside(&self.0, open_capture).map(|capture| (port.number, capture))
     }
 }
 
@@ -151,5 +155,6 @@ pub(crate) fn remove(port: u32) {
     let found = links
         .iter()
         .find(|link| link.number == port && ports::is_probe_port(link));
-    let _goes_with_the_namespace = found.map(ports::remove);
+    // If this fails, the port disappears with the namespace.
+    let _ = found.map(ports::remove);
 }

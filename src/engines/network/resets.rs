@@ -9,8 +9,8 @@ use crate::program;
 
 const TABLE: &str = "bridge palisade_resets";
 
-pub(crate) fn hide(wanted: &HiddenResets) -> Result<(), Problem> {
-    nft(&script(wanted))
+pub(crate) fn hide(resets: &HiddenResets) -> Result<(), Problem> {
+    nft(&script(resets))
 }
 
 /// Removes the table, if it exists.

@@ -86,14 +86,14 @@ impl Kernel {
 
     /// Applies a routing. It starts no program unless something has changed, or a repair is due.
     pub(crate) fn follow(&mut self, routing: &Routing) -> Result<(), Problem> {
-        let present = links()?;
-        let underlay = Underlay::of(routing, &present)?;
+        let host_links = links()?;
+        let underlay = Underlay::of(routing, &host_links)?;
         let (key_slots, encryption) =
             self.encryptor
-                .plan(routing.encryption.as_ref(), &underlay, &present);
-        let seen = KernelInputs {
+                .plan(routing.encryption.as_ref(), &underlay, &host_links);
+        let inputs = KernelInputs {
             routing: routing.clone(),
-            links: present,
+            links: host_links,
             taken_ports: taken_ports(routing),
             key_slots,
         };
@@ -103,12 +103,12 @@ impl Kernel {
             .applied
             .take()
             .filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
-        if last.as_ref().is_some_and(|(last, _)| *last == seen) {
+        if last.as_ref().is_some_and(|(last, _)| *last == inputs) {
             self.applied = last;
             self.encryption = Some(encryption);
             return Ok(());
         }
-        let mut outcome = tunnels::shape_bridges(routing, &underlay, &seen.links);
+        let mut outcome = tunnels::shape_bridges(routing, &underlay, &inputs.links);
         let routed = routing.networks.iter().filter(|network| {
             network.is_routed || (network.range.addr().is_ipv4() && !routing.forwarded.is_empty())
         });
@@ -120,17 +120,17 @@ impl Kernel {
                 &self.table,
                 routing,
                 &underlay,
-                &seen.links,
-                &seen.taken_ports,
-            ) + &rules::of_key_slots(&self.table, &seen.key_slots, &underlay);
+                &inputs.links,
+                &inputs.taken_ports,
+            ) + &rules::of_key_slots(&self.table, &inputs.key_slots, &underlay);
             self.load(script, last.is_none(), routing)?;
         }
-        let encrypted = wireguard::follow(&seen.key_slots, &underlay, &seen.links);
-        self.encryption = encrypted.is_ok().then_some(encryption);
-        outcome = outcome.and(encrypted);
+        let wireguard_result = wireguard::follow(&inputs.key_slots, &underlay, &inputs.links);
+        self.encryption = wireguard_result.is_ok().then_some(encryption);
+        outcome = outcome.and(wireguard_result);
         if is_needed || has_tables {
             outcome = outcome
-                .and(tunnels::follow(routing, &underlay, &seen.links))
+                .and(tunnels::follow(routing, &underlay, &inputs.links))
                 .and(nat::turn_on_forwarding(&routed));
             outcome = outcome.and(self.routes.follow(
                 is_needed.then_some(routing),
@@ -143,20 +143,27 @@ impl Kernel {
         }
         self.applied = outcome
             .is_ok()
-            .then(|| (seen, last.map_or_else(Instant::now, |(_, at)| at)));
+            .then(|| (inputs, last.map_or_else(Instant::now, |(_, at)| at)));
         outcome
     }
 
-    fn load(&mut self, script: String, is_checked: bool, routing: &Routing) -> Result<(), Problem> {
+    fn load(
+        &mut self,
+        script: String,
+        checks_listing: bool,
+        routing: &Routing,
+    ) -> Result<(), Problem> {
         let context = CallContext::default();
-        let all = rules::FAMILIES.map(|family| format!("list table {family} {}", self.table));
+        let list_commands =
+            rules::FAMILIES.map(|family| format!("list table {family} {}", self.table));
         let list = || {
             String::from_iter(
-                all.iter()
+                list_commands
+                    .iter()
                     .flat_map(|line| program::run(program::command("nft").arg(line), &context)),
             )
         };
-        if script == self.script && (!is_checked || list() == self.listing) {
+        if script == self.script && (!checks_listing || list() == self.listing) {
             return Ok(());
         }
         nftables::run(&script)?;
@@ -180,18 +187,19 @@ pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
     if forwards.is_empty() {
         return Vec::new();
     }
-    let all = [Protocol::Udp, Protocol::Tcp]
+    let listening = [Protocol::Udp, Protocol::Tcp]
         .into_iter()
         .flat_map(|protocol| {
             sockets::listening_ports(protocol)
                 .into_iter()
                 .map(move |port| (protocol, port))
         });
-    all.filter(|(protocol, port)| {
-        forwards
-            .iter()
-            .any(|forward| forward.protocol == *protocol && forward.ports.has(*port))
-    })
-    .take(MAX_TAKEN_PORTS)
-    .collect()
+    listening
+        .filter(|(protocol, port)| {
+            forwards
+                .iter()
+                .any(|forward| forward.protocol == *protocol && forward.ports.has(*port))
+        })
+        .take(MAX_TAKEN_PORTS)
+        .collect()
 }

@@ -31,9 +31,10 @@ fn software_of(response: &[u8]) -> Option<String> {
             .take_while(|line| !line.is_empty())
             .filter_map(|line| line.split_once(':'))
     };
-    let value = |wanted| headers().find(|(name, _)| name.trim_end().eq_ignore_ascii_case(wanted));
-    let (_, name) = value("Server").or_else(|| value("User-Agent"))?;
-    let is_plain = |candidate: &char| candidate.is_ascii_graphic() || *candidate == ' ';
+    let find_header =
+        |wanted| headers().find(|(name, _)| name.trim_end().eq_ignore_ascii_case(wanted));
+    let (_, name) = find_header("Server").or_else(|| find_header("User-Agent"))?;
+    let is_plain = |character: &char| character.is_ascii_graphic() || *character == ' ';
     let name = String::from_iter(
         name.trim()
             .chars()

@@ -46,9 +46,9 @@ pub(crate) fn from_port(
     packets: &[Packet],
 ) -> Result<(), Problem> {
     as_guest(port, nic, mac, || {
-        let sent = send(packets);
+        let result = send(packets);
         thread::sleep(LINGER);
-        sent
+        result
     })
 }
 
@@ -91,12 +91,12 @@ pub(super) fn inside<T: Send>(
     network: &OwnedFd,
     work: impl FnOnce() -> Result<T, Problem> + Send,
 ) -> Result<T, Problem> {
-    let entered = || {
+    let enter_and_work = || {
         move_into_thread_name_spaces(network.as_fd(), ThreadNameSpaceType::NETWORK)
             .failed_to("enter a network")?;
         work()
     };
-    thread::scope(|scope| scope.spawn(entered).join())
+    thread::scope(|scope| scope.spawn(enter_and_work).join())
         .unwrap_or_else(|_| Err(failed("a thread failed")))
 }
 
@@ -113,7 +113,7 @@ fn send(packets: &[Packet]) -> Result<(), Problem> {
         for burst in of_family.chunks(BURST) {
             for (packet, peer) in burst {
                 // The guest may have no route to one peer, or drop the packet itself.
-                let _repeated_later = net::sendto(
+                let _ = net::sendto(
                     &socket,
                     packet,
                     SendFlags::empty(),

@@ -75,32 +75,33 @@ impl Agent {
         let is_thawed = || !self.0.server_dir.folder.join(FROZEN_MARKER).exists();
         match ask()? {
             // The agent disables its commands while a snapshot has frozen the file systems.
-            Err(why) if why.contains("disabled") && wait_for(TIMEOUT, is_thawed) => ask(),
+            Err(reason) if reason.contains("disabled") && wait_for(TIMEOUT, is_thawed) => ask(),
             answer => Ok(answer),
         }
     }
 
     /// Sends a command, and turns the agent's refusal into a problem.
     pub(crate) fn execute(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
-        self.ask(command, arguments)?.map_err(|why| refusal(&why))
+        self.ask(command, arguments)?
+            .map_err(|reason| refusal(&reason))
     }
 }
 
-pub(crate) fn refusal(why: &str) -> Problem {
-    let is_forbidden =
-        (why.contains("disabled") || why.contains("not allowed")) && !why.contains("frozen");
+pub(crate) fn refusal(reason: &str) -> Problem {
+    let is_forbidden = (reason.contains("disabled") || reason.contains("not allowed"))
+        && !reason.contains("frozen");
     let advice = "; on Rocky, Alma and their kin, allow guest-exec and guest-file-* in /etc/sysconfig/qemu-ga, and restart the agent";
     invalid(format!(
         "the guest agent refuses: {}{}",
-        quoted(why.escape_debug()),
+        quoted(reason.escape_debug()),
         if is_forbidden { advice } else { "" }
     ))
 }
 
 /// Whether a program in the guest has opened the agent's port.
 fn is_listening(machine: &Machine) -> Result<bool, Problem> {
-    let all = machine.ask("query-chardev", json!({}))?;
-    let port = items(&all).find(|device| device.get("label") == Some(&json!("agent")));
+    let devices = machine.ask("query-chardev", json!({}))?;
+    let port = items(&devices).find(|device| device.get("label") == Some(&json!("agent")));
     Ok(port.is_some_and(|port| port.get("frontend-open") == Some(&json!(true))))
 }
 
@@ -109,15 +110,16 @@ struct Timed(UnixStream, Instant);
 
 impl Read for Timed {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let late = || io::Error::new(io::ErrorKind::TimedOut, "it does not answer in time");
-        let left = self
+        let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "it does not answer in time");
+        let time_left = self
             .1
             .checked_duration_since(Instant::now())
-            .filter(|left| !left.is_zero());
-        self.0.set_read_timeout(Some(left.ok_or_else(late)?))?;
+            .filter(|time_left| !time_left.is_zero());
+        self.0
+            .set_read_timeout(Some(time_left.ok_or_else(timed_out)?))?;
         self.0.read(buffer).map_err(|error| {
             if error.kind() == io::ErrorKind::WouldBlock {
-                late()
+                timed_out()
             } else {
                 error
             }
@@ -250,12 +252,13 @@ pub(super) fn while_frozen(
         // An agent that refuses has frozen nothing.
         line.ask("guest-fsfreeze-freeze", json!({}))?
             .map(drop)
-            .or_else(|why| {
-                fs::remove_file(&marker).and(Err(io::Error::other(quoted(why.escape_debug()))))
+            .or_else(|reason| {
+                fs::remove_file(&marker).and(Err(io::Error::other(quoted(reason.escape_debug()))))
             })
     };
     let not_frozen = machine.server_dir.folder.join(NOT_FROZEN_MARKER);
-    let _the_snapshot_matters_more = match freeze() {
+    // An error with the marker file must not fail the snapshot.
+    let _ = match freeze() {
         Ok(()) => fs::remove_file(not_frozen),
         Err(error) => {
             tracing::warn!("vps" = %server, "the guest agent does not freeze the file systems for a snapshot: {error}");
@@ -277,7 +280,7 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
         _ => Line::open(machine, TIMEOUT)
             .and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
     };
-    answer.and_then(|answer| answer.map_err(|why| io::Error::other(quoted(why.escape_debug())))).map_err(|error| {
+    answer.and_then(|answer| answer.map_err(|reason| io::Error::other(quoted(reason.escape_debug())))).map_err(|error| {
         failed(format!("the guest agent has not thawed the machine's file systems yet: {error}; its host keeps trying"))
     })?;
     crate::records::remove(&marker).failed_to("note that the machine is thawed")
@@ -303,6 +306,7 @@ pub(crate) fn trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
 /// Removes the freeze markers of an earlier run.
 pub(crate) fn forget(server_dir: &ServerDir) {
     for name in [FROZEN_MARKER, NOT_FROZEN_MARKER] {
-        let _there_may_be_none = fs::remove_file(server_dir.folder.join(name));
+        // Fails if there is no such marker.
+        let _ = fs::remove_file(server_dir.folder.join(name));
     }
 }

@@ -23,12 +23,12 @@ const GRANULARITY: u64 = 64 << 10;
 /// Removes unusable bitmaps. Returns the newest of `snapshots` that has a bitmap, and the number of
 /// bytes written since that snapshot.
 pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, u64)>, Problem> {
-    let all = jobs::node(qmp, DISK_NODE)?
+    let bitmaps = jobs::node(qmp, DISK_NODE)?
         .and_then(|node| node.get("dirty-bitmaps").cloned())
         .unwrap_or_default();
     let written_since = |guid: &Guid| {
-        let bitmap =
-            items(&all).find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
+        let bitmap = items(&bitmaps)
+            .find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
         let is_valid = bitmap.get("recording") == Some(&json!(true))
             && bitmap.get("inconsistent") != Some(&json!(true));
         if !is_valid {
@@ -36,16 +36,16 @@ pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, 
         }
         Some((*guid, bitmap.get("count")?.as_u64()?))
     };
-    let kept = Vec::from_iter(snapshots.iter().filter_map(written_since).take(MAX_KEPT));
-    for name in items(&all).filter_map(|bitmap| bitmap.get("name")?.as_str()) {
-        if kept.iter().all(|(guid, _)| bitmap_name(*guid) != name) {
+    let usable = Vec::from_iter(snapshots.iter().filter_map(written_since).take(MAX_KEPT));
+    for name in items(&bitmaps).filter_map(|bitmap| bitmap.get("name")?.as_str()) {
+        if usable.iter().all(|(guid, _)| bitmap_name(*guid) != name) {
             qmp.ask(
                 "block-dirty-bitmap-remove",
                 json!({"node": DISK_NODE, "name": name}),
             )?;
         }
     }
-    Ok(kept.first().copied())
+    Ok(usable.first().copied())
 }
 
 /// The QMP transaction action that adds the bitmap of a new snapshot.
@@ -57,11 +57,11 @@ pub(super) fn addition(guid: Guid, is_stored: bool) -> Value {
 /// Removes the invalid bitmaps that a killed QEMU has left in a disk. They would keep the disk from
 /// growing.
 pub(super) fn remove_invalid(disk: &Path) -> Result<(), Problem> {
-    let run = |words: &[&str], name: Option<&str>| {
+    let run = |arguments: &[&str], name: Option<&str>| {
         let mut command = program::command("qemu-img");
         program::run(
             command
-                .args(words)
+                .args(arguments)
                 .args(["-f", "qcow2"])
                 .arg(disk)
                 .args(name),

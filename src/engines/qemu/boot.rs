@@ -30,21 +30,21 @@ const CHAIN_LOADERS: [&[u8]; 2] = [
 /// Refuses a disk that boots only with UEFI. The caller has checked that the disk refers to no
 /// other file.
 pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> {
-    let what = "read the disk's partitions";
+    let action = "read the disk's partitions";
     let file = "start";
-    let mut read = program::command("qemu-img");
-    read.current_dir(draft)
+    let mut dd = program::command("qemu-img");
+    dd.current_dir(draft)
         .args(["dd", "-f", "qcow2", "-O", "raw", "count=1"]);
     program::run(
-        read.args([
+        dd.args([
             format!("bs={START_BYTES}"),
             format!("if={DISK}"),
             format!("of={file}"),
         ]),
         context,
     )?;
-    let start = fs::read(draft.join(file)).failed_to(what)?;
-    records::remove(&draft.join(file)).failed_to(what)?;
+    let start = fs::read(draft.join(file)).failed_to(action)?;
+    records::remove(&draft.join(file)).failed_to(action)?;
     if has_efi_partition(&start) && !may_boot_from_bios(&start) {
         return Err(invalid(FailureSentence::NeedsUefi.text()));
     }
@@ -75,7 +75,7 @@ fn may_boot_from_bios(start: &[u8]) -> bool {
     let code = start.get(MBR_BOOT_CODE).unwrap_or_default();
     if CHAIN_LOADERS
         .iter()
-        .any(|known| code.windows(known.len()).any(|chunk| chunk == *known))
+        .any(|pattern| code.windows(pattern.len()).any(|chunk| chunk == *pattern))
     {
         return mbr_partitions(start)
             .iter()

@@ -41,7 +41,9 @@ pub(super) fn record(
     source: &VolumeSource<'_>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let hash = |word| password::check(word).and_then(|()| password::hash(word, context));
+    let hash = |new_password| {
+        password::check(new_password).and_then(|()| password::hash(new_password, context))
+    };
     let password_hash = source.password.map(hash).transpose()?;
     let ssh_keys = source.setup.ssh_keys.clone();
     let user_data = source.setup.user_data.clone();
@@ -91,10 +93,11 @@ pub(super) fn arguments(
         records::provide(&files.join(name), text.as_bytes())?;
     }
     let fat = "driver=vvfat,dir=files,label=CIDATA,floppy=on,fat-type=12";
-    let mut make = program::command("qemu-img");
-    make.current_dir(&folder)
+    let mut command = program::command("qemu-img");
+    command
+        .current_dir(&folder)
         .args(["convert", "--image-opts", "-O", "raw", fat, SEED]);
-    program::run(&mut make, &CallContext::default())?;
+    program::run(&mut command, &CallContext::default())?;
     let device = [
         "-device".to_owned(),
         format!("virtio-blk-pci,drive={FOLDER}"),
@@ -140,19 +143,19 @@ fn vendor_data(record: &Record) -> Value {
 }
 
 fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
-    let of_nic = |nic: &NicConfig| {
-        let is_own = |config: &&NicConfig| config.number == nic.number;
+    let nic_settings = |nic: &NicConfig| {
+        let is_on_nic = |config: &&NicConfig| config.number == nic.number;
         let addresses = Vec::from_iter(
             definition
                 .addresses()
-                .filter(is_own)
+                .filter(is_on_nic)
                 .map(|config| config.address),
         );
         let mut settings = json!({
             "match": { "macaddress": nic.mac.to_string() },
             "set-name": nic.nic_name(),
             "addresses": addresses,
-            "routes": Vec::from_iter(definition.default_routes().filter(is_own).map(default_route)),
+            "routes": Vec::from_iter(definition.default_routes().filter(is_on_nic).map(default_route)),
             "nameservers": { "addresses": name_servers },
         });
         if let Some((settings, mtu)) = settings
@@ -163,7 +166,7 @@ fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
         }
         (nic.nic_name(), settings)
     };
-    json!({ "version": 2, "ethernets": BTreeMap::from_iter(definition.nics().map(of_nic)) })
+    json!({ "version": 2, "ethernets": BTreeMap::from_iter(definition.nics().map(nic_settings)) })
 }
 
 fn default_route(nic: &NicConfig) -> Value {

@@ -115,33 +115,34 @@ const SIGNATURES: [(u64, &[u8], DiskFormat); 19] = [
 ];
 
 fn detect_format(file: &File) -> DiskFormat {
-    let fits = |offset: u64, signature: &[u8]| {
-        let mut found = vec![0; signature.len()];
-        file.read_exact_at(&mut found, offset).is_ok() && found == signature
+    let has_signature = |offset: u64, signature: &[u8]| {
+        let mut bytes = vec![0; signature.len()];
+        file.read_exact_at(&mut bytes, offset).is_ok() && bytes == signature
     };
     let known = SIGNATURES
         .iter()
-        .find(|(offset, signature, _)| fits(*offset, signature));
+        .find(|(offset, signature, _)| has_signature(*offset, signature));
     known.map_or(
         DiskFormat::Refused("has no known format and no partitions", FORMATS),
-        |(.., form)| *form,
+        |(.., format)| *format,
     )
 }
 
 /// Makes the disk of a draft from a user's file.
-pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
-    let what = "copy the machine's disk";
+pub(super) fn disk(source_file: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+    let action = "copy the machine's disk";
     let folder = draft.join(FOLDER);
-    let form = detect_format(given);
-    if !matches!(form, DiskFormat::Ova) {
-        format_of(form)?;
+    let detected = detect_format(source_file);
+    if !matches!(detected, DiskFormat::Ova) {
+        format_of(detected)?;
     }
-    let allocated = std::os::unix::fs::MetadataExt::blocks(&given.metadata().failed_to(what)?)
-        .saturating_mul(512);
+    let allocated =
+        std::os::unix::fs::MetadataExt::blocks(&source_file.metadata().failed_to(action)?)
+            .saturating_mul(512);
     Capacity::of(draft)?.admit("the machine's disk", allocated)?;
-    fs::create_dir(&folder).failed_to(what)?;
-    let copy = File::create_new(folder.join(SOURCE)).failed_to(what)?;
-    match form {
+    fs::create_dir(&folder).failed_to(action)?;
+    let copy = File::create_new(folder.join(SOURCE)).failed_to(action)?;
+    match detected {
         DiskFormat::Ova => {
             let pool = Capacity::of(draft)?;
             let mut written = 0;
@@ -150,10 +151,10 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
                 pool.admit("the machine's disk", written)?;
                 (&copy).write_all(chunk).failed_to("unpack the OVA")
             };
-            ova::unpack(given, write, context)?
+            ova::unpack(source_file, write, context)?
         }
         DiskFormat::Disk(_) | DiskFormat::Refused(..) => {
-            copy_with_holes(given, &copy, context).failed_to(what)?
+            copy_with_holes(source_file, &copy, context).failed_to(action)?
         }
     }
     // The user's file may have changed meanwhile, so check the format of the copy.
@@ -187,22 +188,22 @@ fn finish(
     disk_bytes: Option<u64>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let what = "convert the machine's disk";
+    let action = "convert the machine's disk";
     let folder = draft.join(FOLDER);
-    let copy = records::open_regular_file(&folder.join(SOURCE)).failed_to(what)?;
+    let copy = records::open_regular_file(&folder.join(SOURCE)).failed_to(action)?;
     // The pool's free space is exact only after a sync.
-    copy.sync_all().failed_to(what)?;
+    copy.sync_all().failed_to(action)?;
     if format == "qcow2" {
         image::disk_bytes(&folder.join(SOURCE))?;
     }
     // Root keeps owning the folder, so `qemu-img` can write these two files but create none.
-    let output = File::create_new(folder.join(DISK)).failed_to(what)?;
+    let output = File::create_new(folder.join(DISK)).failed_to(action)?;
     [&copy, &output]
         .into_iter()
         .try_for_each(|file| fchown(file, Some(USER), Some(USER)))
-        .failed_to(what)?;
+        .failed_to(action)?;
     fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711))
-        .failed_to(what)?;
+        .failed_to(action)?;
 
     let response = query_qemu_img(&folder, &["info", "-f", format], context)?;
     check_is_one_file(&response)?;
@@ -210,8 +211,8 @@ fn finish(
         .get("virtual-size")
         .and_then(Value::as_u64)
         .unwrap_or(u64::MAX);
-    if let Some(most) = disk_bytes.filter(|most| *most < size) {
-        return Err(too_large_for(most));
+    if let Some(max_bytes) = disk_bytes.filter(|max_bytes| *max_bytes < size) {
+        return Err(too_large_for(max_bytes));
     }
     if format != "raw" {
         check_tables(&folder, format, context)?;
@@ -225,20 +226,25 @@ fn finish(
     )?;
     let mut convert = confined(&folder, &[]);
     convert.args(["convert", "-f", format, "-O", "qcow2", SOURCE, DISK]);
-    let report = || context.report(output.metadata().map_or(0, |found| found.len()), total);
+    let report = || {
+        context.report(
+            output.metadata().map_or(0, |metadata| metadata.len()),
+            total,
+        )
+    };
     program::run_watched(&mut convert, context, report)
         .map_err(|problem| unreadable(problem, context))?;
-    chown(folder.join(DISK), Some(0), Some(0)).failed_to(what)?;
+    chown(folder.join(DISK), Some(0), Some(0)).failed_to(action)?;
     fs::rename(folder.join(DISK), draft.join(DISK))
         .and_then(|()| records::remove(&folder))
-        .failed_to(what)
+        .failed_to(action)
 }
 
-fn format_of(form: DiskFormat) -> Result<&'static str, Problem> {
-    match form {
+fn format_of(detected: DiskFormat) -> Result<&'static str, Problem> {
+    match detected {
         DiskFormat::Disk(format) => Ok(format),
         DiskFormat::Ova => Err(invalid(format!("the OVA holds another archive; {FORMATS}"))),
-        DiskFormat::Refused(what, advice) => Err(invalid(format!("the disk {what}; {advice}"))),
+        DiskFormat::Refused(reason, advice) => Err(invalid(format!("the disk {reason}; {advice}"))),
     }
 }
 
@@ -281,7 +287,7 @@ fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<()
 /// truncation inside the last cluster.
 fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Option<u64>, Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
-    let ended = program::read_from(
+    let result = program::read_from(
         command.args(["map", "--output=json", "-f", format, SOURCE]),
         context,
         |pipe| {
@@ -304,14 +310,21 @@ fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Opt
             })
         },
     );
-    ended.map_err(|problem| unreadable(problem, context))
+    result.map_err(|problem| unreadable(problem, context))
 }
 
 /// Runs `qemu-img` on the disk, and returns its JSON output.
-fn query_qemu_img(folder: &Path, words: &[&str], context: &CallContext) -> Result<Value, Problem> {
+fn query_qemu_img(
+    folder: &Path,
+    arguments: &[&str],
+    context: &CallContext,
+) -> Result<Value, Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
-    let said = program::run(command.args(words).args(["--output=json", SOURCE]), context);
-    serde_json::from_str(&said.map_err(|problem| unreadable(problem, context))?)
+    let output = program::run(
+        command.args(arguments).args(["--output=json", SOURCE]),
+        context,
+    );
+    serde_json::from_str(&output.map_err(|problem| unreadable(problem, context))?)
         .failed_to("read what qemu-img says")
 }
 

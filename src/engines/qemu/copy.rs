@@ -124,12 +124,12 @@ fn copy(
 fn add_target(qmp: &mut Qmp, index: &File, data: &File) -> Result<(), Problem> {
     let mut options = qcow2_options(JOB, &qmp.pass_file(index)?);
     let data = json!({"driver": "file", "filename": qmp.pass_file(data)?});
-    let more = [
+    let extra_options = [
         ("data-file".to_owned(), data),
         ("detect-zeroes".to_owned(), json!("on")),
     ];
     if let Some(options) = options.as_object_mut() {
-        options.extend(more);
+        options.extend(extra_options);
     }
     qmp.ask("blockdev-add", options).map(drop)
 }

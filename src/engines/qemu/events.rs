@@ -64,7 +64,7 @@ impl Events {
             "{}\n",
             json!({"execute": command, "id": id, "arguments": arguments})
         );
-        let _ended = self.stream.get_ref().write_all(line.as_bytes());
+        let _ = self.stream.get_ref().write_all(line.as_bytes());
     }
 
     fn ask_for_state(&self) {
@@ -124,9 +124,9 @@ impl Iterator for Events {
             {
                 self.ask_for_output("output");
             }
-            let room = MAX_LINE.saturating_sub(self.line.len() as u64);
+            let max_bytes = MAX_LINE.saturating_sub(self.line.len() as u64);
             match (&mut self.stream)
-                .take(room)
+                .take(max_bytes)
                 .read_until(b'\n', &mut self.line)
             {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}

@@ -132,12 +132,12 @@ fn has_vhost(accelerator: Accelerator) -> bool {
 /// This host's CPU as QEMU offers it, which changes only with a reboot or another QEMU version.
 fn own_processor(accelerator: Accelerator) -> Result<Arc<Processor>, Problem> {
     static KNOWN: Mutex<BTreeMap<Accelerator, Arc<Processor>>> = Mutex::new(BTreeMap::new());
-    if let Some(known) = held(&KNOWN).get(&accelerator) {
-        return Ok(Arc::clone(known));
+    if let Some(cached) = held(&KNOWN).get(&accelerator) {
+        return Ok(Arc::clone(cached));
     }
-    let found = Arc::new(capabilities(accelerator, &CallContext::default())?.processor);
-    held(&KNOWN).insert(accelerator, Arc::clone(&found));
-    Ok(found)
+    let host_processor = Arc::new(capabilities(accelerator, &CallContext::default())?.processor);
+    held(&KNOWN).insert(accelerator, Arc::clone(&host_processor));
+    Ok(host_processor)
 }
 
 /// The newest named model that this host can give a machine with KVM.
@@ -267,7 +267,7 @@ pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Pr
         hardware,
         &capabilities(Accelerator::of(&hardware.definition)?, context)?,
     )
-    .map_or(Ok(()), |why| Err(invalid(why)))
+    .map_or(Ok(()), |reason| Err(invalid(reason)))
 }
 
 fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capabilities, Problem> {
@@ -301,12 +301,13 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
         "-qmp",
         "stdio",
     ]);
-    let said = program::run(
+    let output = program::run(
         command.args(["-accel", accelerator.name()]).stdin(input),
         context,
     )?;
     let answers = Vec::from_iter(
-        said.lines()
+        output
+            .lines()
             .filter_map(|line| serde_json::from_str::<Value>(line).ok()),
     );
     let answer = |name: &str| {
@@ -366,13 +367,13 @@ fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<S
             "its processor lacks {}, which the machine may use",
             lacking.join(", ")
         )
-    } else if let Some((candidate, needed)) = capabilities
+    } else if let Some((host_bits, needed_bits)) = capabilities
         .address_bits
         .zip(hardware.address_bits)
-        .filter(|(address_bit, needed)| address_bit < needed)
+        .filter(|(host_bits, needed_bits)| host_bits < needed_bits)
     {
         format!(
-            "its processor has physical addresses of {candidate} bits, and the machine's have {needed}"
+            "its processor has physical addresses of {host_bits} bits, and the machine's have {needed_bits}"
         )
     } else {
         return None;

@@ -132,9 +132,9 @@ pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem>
         record
             .id
             .get_or_insert_with(|| server_dir.server.to_string());
-        let running =
+        let running_type =
             || hardware::machine_type(&mut Machine::find(server_dir)?.connect().ok()?).ok();
-        record.machine_type = record.machine_type.take().or_else(running);
+        record.machine_type = record.machine_type.take().or_else(running_type);
     })
 }
 
@@ -143,19 +143,19 @@ pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem>
 pub(super) fn settle(
     server_dir: &ServerDir,
     volume: &Path,
-    chosen: Option<CpuModel>,
+    chosen_model: Option<CpuModel>,
     accelerator: Accelerator,
 ) -> Result<Settled, Problem> {
-    let listed = program::run(
+    let listing = program::run(
         program::command(super::PROGRAM).args(["-machine", "help"]),
         &CallContext::default(),
     )?;
-    let types = listed.lines().filter_map(|line| {
+    let types = listing.lines().filter_map(|line| {
         line.split(' ')
             .next()
             .filter(|name| name.starts_with("pc-q35-"))
     });
-    let alias = listed.lines().find_map(|line| {
+    let alias = listing.lines().find_map(|line| {
         line.strip_prefix("q35 ")?
             .split_once("(alias of ")?
             .1
@@ -163,25 +163,25 @@ pub(super) fn settle(
             .next()
     });
     let record = Record::read(volume)?;
-    let newest = alias.unwrap_or("q35");
-    let wanted = record.machine_type.as_deref().unwrap_or(newest);
-    let model = chosen
+    let newest_type = alias.unwrap_or("q35");
+    let wanted = record.machine_type.as_deref().unwrap_or(newest_type);
+    let model = chosen_model
         .or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?))
         .unwrap_or_default();
     let model = processor::resolved(model, accelerator.is_emulated());
-    let written = Record::edit(volume, |record| {
+    let write_result = Record::edit(volume, |record| {
         record
             .id
             .get_or_insert_with(|| server_dir.server.to_string());
         record.machine_type = Some(wanted.to_owned());
         record.cpu_model = Some(model.to_string());
     });
-    if let Err(problem) = written {
+    if let Err(problem) = write_result {
         tracing::warn!("vps" = %server_dir.server, "cannot record a machine's identity yet: {problem}");
     }
     let machine_type = types.into_iter().find(|name| *name == wanted).unwrap_or_else(|| {
-        tracing::warn!("vps" = %server_dir.server, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
-        newest
+        tracing::warn!("vps" = %server_dir.server, ?wanted, "this QEMU lacks a machine's type, and gives it {newest_type}");
+        newest_type
     });
     Ok(Settled {
         machine_type: machine_type.to_owned(),

@@ -66,12 +66,13 @@ pub(super) fn fill(
         return Ok(());
     }
     let size = disk_bytes(&draft.join(DISK))?;
-    if let Some(wanted) = ServerOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size)
+    if let Some(wanted_bytes) =
+        ServerOption::disk_bytes(&setup.options).filter(|wanted_bytes| **wanted_bytes < size)
     {
-        let wanted = format_bytes(*wanted);
+        let wanted_bytes = format_bytes(*wanted_bytes);
         let size = format_bytes(size);
         return Err(invalid(format!(
-            "the image's disk has {size}, and cannot shrink to {wanted}; leave the size out"
+            "the image's disk has {size}, and cannot shrink to {wanted_bytes}; leave the size out"
         )));
     }
     if !has_kernel && ServerOption::uefi(&setup.options).is_none() {
@@ -107,15 +108,15 @@ fn empty_disk_bytes(source: &VolumeSource<'_>) -> u64 {
 /// Grows the disk of a stopped machine to the size in its options. It never shrinks the disk.
 pub(super) fn grow(volume: &Path, options: &[ServerOption]) -> Result<(), Problem> {
     let disk = volume.join(DISK);
-    let wanted = ServerOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512);
-    if disk_bytes(&disk)? < wanted {
+    let wanted_bytes = ServerOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512);
+    if disk_bytes(&disk)? < wanted_bytes {
         bitmaps::remove_invalid(&disk)?;
         let mut resize = program::command("qemu-img");
         program::run(
             resize
                 .args(["resize", "-q", "-f", "qcow2"])
                 .arg(disk)
-                .arg(wanted.to_string()),
+                .arg(wanted_bytes.to_string()),
             &CallContext::default(),
         )?;
     }
@@ -163,23 +164,23 @@ pub(crate) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Resul
 }
 
 pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result<(), Problem> {
-    let what = "copy the machine's files";
-    let total = source.metadata().failed_to(what)?.len();
+    let action = "copy the machine's files";
+    let total = source.metadata().failed_to(action)?.len();
     Capacity::of(target.parent().unwrap_or(target))?.admit("the machine's file", total)?;
-    let mut target = File::create_new(target).failed_to(what)?;
-    let mut done = 0;
-    while done < total {
+    let mut target = File::create_new(target).failed_to(action)?;
+    let mut copied_bytes = 0;
+    while copied_bytes < total {
         context.check()?;
         match io::copy(
-            &mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - done)),
+            &mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - copied_bytes)),
             &mut target,
         )
-        .failed_to(what)?
+        .failed_to(action)?
         {
             0 => break,
-            bytes => done += bytes,
+            bytes => copied_bytes += bytes,
         }
-        context.report(done, Some(total));
+        context.report(copied_bytes, Some(total));
     }
     Ok(())
 }
@@ -230,6 +231,8 @@ pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
         file.read_exact_at(&mut bytes, offset)
             .map_or(0, |()| u64::from_be_bytes(bytes))
     };
+    // The qcow2 header has the magic and the version at 0, the offset of the backing file's name at
+    // 8, the virtual size at 24, and the incompatible features at 72.
     let magic = field(0) >> 32;
     let version = field(0) & 0xffff_ffff;
     let flaw = if magic != MAGIC {

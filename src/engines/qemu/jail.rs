@@ -42,9 +42,9 @@ pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String
     let user = user_of(&server_dir.folder, &server_dir.name)?;
     // Let QEMU search its empty root: a library copes with a missing file, but not always with a
     // denied lookup.
-    let made = fs::create_dir_all(&root)
+    let result = fs::create_dir_all(&root)
         .and_then(|()| fs::set_permissions(&root, fs::Permissions::from_mode(0o555)));
-    made.failed_to("make the root folder of QEMU")?;
+    result.failed_to("make the root folder of QEMU")?;
     let root = root
         .to_str()
         .ok_or_else(|| invalid("the path of the service's folder is not UTF-8"))?;
@@ -80,13 +80,17 @@ fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
         return Ok(user);
     }
     let _guard = held(&CHOOSING);
-    let neighbours =
+    let server_folders =
         fs::read_dir(folder.parent().unwrap_or(folder)).failed_to("look for a free user")?;
-    let taken = BTreeSet::from_iter(neighbours.flatten().filter_map(|entry| read(&entry.path())));
+    let taken_users = BTreeSet::from_iter(
+        server_folders
+            .flatten()
+            .filter_map(|entry| read(&entry.path())),
+    );
     let first = crc32c::crc32c(name.as_bytes()) % USERS;
     let mut users = (first..first + USERS).map(|number| FIRST_USER + number % USERS);
     let user = users
-        .find(|user| !taken.contains(user))
+        .find(|user| !taken_users.contains(user))
         .ok_or_else(|| failed("no user is free for QEMU"))?;
     records::replace_without_sync(&folder.join(USER_FILE), &user).map(|()| user)
 }

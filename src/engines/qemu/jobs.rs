@@ -17,8 +17,8 @@ pub(super) struct Job(Value);
 
 impl Job {
     pub(super) fn find(qmp: &mut Qmp, name: &str) -> Result<Option<Self>, Problem> {
-        let all = qmp.ask("query-jobs", json!({}))?;
-        Ok(items(&all)
+        let jobs = qmp.ask("query-jobs", json!({}))?;
+        Ok(items(&jobs)
             .find(|job| job.get("id") == Some(&json!(name)))
             .cloned()
             .map(Self))
@@ -49,14 +49,15 @@ impl Job {
 pub(super) fn end(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Result<(), Problem> {
     let ask = |command, arguments| connect()?.ask(command, arguments);
     if Job::find(&mut connect()?, name)?.is_some() {
-        let _concluded_already = ask("job-cancel", json!({"id": name}));
-        let found = || {
+        // Fails if the job has already concluded.
+        let _ = ask("job-cancel", json!({"id": name}));
+        let find_job = || {
             connect()
                 .and_then(|mut qmp| Job::find(&mut qmp, name))
                 .ok()
                 .flatten()
         };
-        wait_for(TIMEOUT, || found().is_none_or(|job| job.is("concluded")));
+        wait_for(TIMEOUT, || find_job().is_none_or(|job| job.is("concluded")));
         ask("job-dismiss", json!({"id": name}))?;
     }
     if node(&mut connect()?, name)?.is_some() {

@@ -27,10 +27,11 @@ pub(super) fn check_raw(file: &File) -> Result<(), Problem> {
 }
 
 pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
+    // A primary volume descriptor has the number of blocks at 80, and their size at 128.
     let is_primary = number(file, ISO_DESCRIPTOR, 1) == Some(1);
-    let end =
+    let volume_bytes =
         || Some(number(file, ISO_DESCRIPTOR + 80, 4)? * number(file, ISO_DESCRIPTOR + 128, 2)?);
-    check(file, "ISO", if is_primary { end() } else { None })
+    check(file, "ISO", if is_primary { volume_bytes() } else { None })
 }
 
 /// Refuses a file that ends before `end`.
@@ -55,13 +56,15 @@ fn number(file: &File, offset: u64, width: usize) -> Option<u64> {
 /// The end of the disk according to its GPT. The backup copy of the table does not count, since
 /// people cut it off when they shrink an image.
 fn end_by_gpt(file: &File) -> Option<u64> {
-    let sector = [SECTOR_BYTES, 4_096]
-        .into_iter()
-        .find(|at| number(file, *at, 8) == Some(u64::from_le_bytes(*b"EFI PART")))?;
-    let table = number(file, sector + 72, 4)? * sector;
-    let size = number(file, sector + 84, 4)?;
-    let entries =
-        (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES)).map(|index| table + index * size);
+    let sector = [SECTOR_BYTES, 4_096].into_iter().find(|sector_bytes| {
+        number(file, *sector_bytes, 8) == Some(u64::from_le_bytes(*b"EFI PART"))
+    })?;
+    // The header has the table's first sector at 72, the number of entries at 80, and their size at
+    // 84. An entry has its last sector at 40.
+    let table_offset = number(file, sector + 72, 4)? * sector;
+    let entry_bytes = number(file, sector + 84, 4)?;
+    let entries = (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES))
+        .map(|index| table_offset + index * entry_bytes);
     let last_sectors = entries
         .filter(|entry| number(file, *entry, 8) != Some(0))
         .filter_map(|entry| number(file, entry + 40, 8));
@@ -76,16 +79,19 @@ fn end_by_mbr(file: &File) -> Option<u64> {
         && MBR_ENTRIES
             .iter()
             .all(|entry| matches!(number(file, *entry, 1), Some(0 | 0x80)));
-    let used = MBR_ENTRIES.iter().filter(|entry| {
+    let used_entries = MBR_ENTRIES.iter().filter(|entry| {
         is_table && !matches!(number(file, *entry + 4, 1), Some(0 | MBR_PROTECTIVE))
     });
-    used.filter_map(|entry| {
-        Some((number(file, entry + 8, 4)? + number(file, entry + 12, 4)?) * SECTOR_BYTES)
-    })
-    .max()
+    used_entries
+        .filter_map(|entry| {
+            Some((number(file, entry + 8, 4)? + number(file, entry + 12, 4)?) * SECTOR_BYTES)
+        })
+        .max()
 }
 
 fn end_by_ext4(file: &File) -> Option<u64> {
+    // The superblock has the number of blocks at 4, log2 of their size in KiB at 24, and the magic
+    // at 56.
     let field = |offset, width| number(file, EXT4_SUPERBLOCK + offset, width);
     let blocks = field(4, 4)?;
     let shift = field(24, 4)?;

@@ -85,12 +85,12 @@ impl Side {
         let machine =
             Machine::find(server_dir).ok_or_else(|| invalid("the machine does not run"))?;
         let mut qmp = Qmp::connect_to(&server_dir.folder.join(SOCKET), jobs::TIMEOUT)?;
-        let all = Vec::from_iter(
+        let enabled = Vec::from_iter(
             capabilities
                 .iter()
                 .map(|name| json!({"capability": name, "state": true})),
         );
-        qmp.ask("migrate-set-capabilities", json!({"capabilities": all}))?;
+        qmp.ask("migrate-set-capabilities", json!({"capabilities": enabled}))?;
         Ok(Self {
             machine,
             qmp,
@@ -181,11 +181,11 @@ impl Side {
     ) -> Result<Instant, Problem> {
         self.qmp.name_file("memory", &socket)?;
         drop(socket);
-        let mut aim = PAUSE_MILLIS.0;
+        let mut downtime_limit = PAUSE_MILLIS.0;
         let has_mirror = self.has_mirror;
         self.qmp.ask(
             "migrate-set-parameters",
-            json!({"max-bandwidth": NO_LIMIT, "downtime-limit": aim}),
+            json!({"max-bandwidth": NO_LIMIT, "downtime-limit": downtime_limit}),
         )?;
         self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
         self.until(check, |qmp| {
@@ -194,7 +194,7 @@ impl Side {
                 .pointer("/ram/dirty-sync-count")
                 .and_then(Value::as_u64)
                 .unwrap_or(0);
-            let wanted = PAUSE_MILLIS
+            let new_limit = PAUSE_MILLIS
                 .1
                 .min(PAUSE_MILLIS.0 << (passes.min(MAX_PASSES) / PASSES_PER_DOUBLING));
             if has_status(&response, "pre-switchover") {
@@ -203,8 +203,11 @@ impl Side {
                 return Err(failed(
                     "the machine changes its memory faster than that can be copied",
                 ));
-            } else if std::mem::replace(&mut aim, wanted) != wanted {
-                qmp.ask("migrate-set-parameters", json!({"downtime-limit": aim}))?;
+            } else if std::mem::replace(&mut downtime_limit, new_limit) != new_limit {
+                qmp.ask(
+                    "migrate-set-parameters",
+                    json!({"downtime-limit": downtime_limit}),
+                )?;
             }
             if has_mirror {
                 Job::require_healthy(qmp, JOB).map(|_| false)
@@ -212,8 +215,8 @@ impl Side {
                 Ok(false)
             }
         })?;
-        let paused = Instant::now();
-        let check = || check().and(check_pause(paused));
+        let paused_at = Instant::now();
+        let check = || check().and(check_pause(paused_at));
         if has_mirror {
             // Cancelling a mirror that is ready completes it, with all writes at its target.
             self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
@@ -224,7 +227,7 @@ impl Side {
         self.qmp
             .ask("migrate-continue", json!({"state": "pre-switchover"}))?;
         self.until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
-            .map(|()| paused)
+            .map(|()| paused_at)
     }
 
     /// Waits until the target has the whole machine, which is paused.
@@ -243,7 +246,8 @@ impl Side {
     /// Resumes the machine on the target.
     pub(crate) fn resume(&mut self) -> Result<(), Problem> {
         self.qmp.ask("cont", json!({}))?;
-        let _done_again_by_the_start = self.machine.announce();
+        // A failure is ignored: the start announces the machine again.
+        let _ = self.machine.announce();
         Ok(())
     }
 
@@ -253,11 +257,11 @@ impl Side {
         mut is_reached: impl FnMut(&mut Qmp) -> Result<bool, Problem>,
     ) -> Result<(), Problem> {
         // QEMU closes its socket a moment before it ends.
-        let explained = |problem| match wait_for(POLL_INTERVAL, || self.machine.has_ended()) {
+        let explain = |problem| match wait_for(POLL_INTERVAL, || self.machine.has_ended()) {
             true => failed("QEMU has ended during the move"),
             false => problem,
         };
-        while !is_reached(&mut self.qmp).map_err(explained)? {
+        while !is_reached(&mut self.qmp).map_err(explain)? {
             check()?;
             self.qmp.wait_for_event(POLL_INTERVAL);
         }
@@ -282,17 +286,19 @@ pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
 fn progress(qmp: &mut Qmp) -> Result<Value, Problem> {
     let response = qmp.ask("query-migrate", json!({}))?;
     if has_status(&response, "failed") || has_status(&response, "cancelled") {
-        let why = response
+        let reason = response
             .get("error-desc")
             .and_then(Value::as_str)
             .unwrap_or("it names no cause");
-        return Err(failed(format!("QEMU cannot copy the memory: {why}")));
+        return Err(failed(format!("QEMU cannot copy the memory: {reason}")));
     }
     Ok(response)
 }
 
 fn has_status(response: &Value, status: &str) -> bool {
-    response.get("status").is_some_and(|told| told == status)
+    response
+        .get("status")
+        .is_some_and(|actual| actual == status)
 }
 
 /// Whether the QEMU of an incoming machine is still alive, and has resumed the machine.
@@ -322,18 +328,18 @@ pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
     wait_for(jobs::TIMEOUT, || {
         !response().is_ok_and(|response| has_status(&response, "cancelling"))
     });
-    let ended = jobs::end(&connect, JOB);
+    let job_result = jobs::end(&connect, JOB);
     if !is_held(server_dir) {
         // QEMU continues the machine by itself a moment later, unless all of it was sent.
         wait_for(MAX_PAUSE, || {
             !connect()
                 .and_then(|mut qmp| status(&mut qmp))
-                .is_ok_and(|now| now == "finish-migrate")
+                .is_ok_and(|state| state == "finish-migrate")
         });
         machine.resume()?;
         machine.announce()?;
     }
-    ended
+    job_result
 }
 
 /// Aborts a move that a killed service has left unfinished.

@@ -110,7 +110,7 @@ impl<R: Read + Seek> Ova<'_, R> {
         let chunks = self
             .members
             .range(prefix.clone()..)
-            .take_while(|(range, _)| range.starts_with(&prefix));
+            .take_while(|(member_range, _)| member_range.starts_with(&prefix));
         let names = match chunks.count() {
             0 => vec![name.to_owned()],
             count => (0..count)
@@ -118,13 +118,13 @@ impl<R: Read + Seek> Ova<'_, R> {
                 .map(|number| format!("{name}.{number:09}"))
                 .collect(),
         };
-        let range = |name: &String| {
+        let member_range = |name: &String| {
             self.members
                 .get(name)
                 .copied()
                 .ok_or_else(|| invalid(format!("the OVA lacks its part {}; {AGAIN}", quoted(name))))
         };
-        let ranges = names.iter().map(range).collect::<Result<_, _>>()?;
+        let ranges = names.iter().map(member_range).collect::<Result<_, _>>()?;
         Ok(Joined(&mut self.archive, ranges))
     }
 
@@ -153,19 +153,19 @@ impl<R: Read + Seek> Ova<'_, R> {
     /// The names of the disk files in the descriptor. Fails unless every file that the descriptor
     /// lists is in the archive, with the listed size.
     fn described_disks(&mut self) -> Result<Vec<String>, Problem> {
-        let Some((shown, text)) = self.text(".ovf")? else {
+        let Some((descriptor_name, text)) = self.text(".ovf")? else {
             return Ok(Vec::new());
         };
-        let damaged = |why: &dyn std::fmt::Display| {
+        let damaged = |reason: &dyn std::fmt::Display| {
             invalid(format!(
-                "the OVA's descriptor {shown} is damaged: {why}; {AGAIN}"
+                "the OVA's descriptor {descriptor_name} is damaged: {reason}; {AGAIN}"
             ))
         };
-        let named = |name| elements(&text, name).map_err(|why| damaged(&why));
-        let listed = named("File")?;
-        let disks = named("Disk")?;
+        let elements_named = |name| elements(&text, name).map_err(|reason| damaged(&reason));
+        let file_elements = elements_named("File")?;
+        let disks = elements_named("Disk")?;
         let mut files = BTreeMap::new();
-        for (file, href) in listed
+        for (file, href) in file_elements
             .iter()
             .filter_map(|file| Some((file, file_name(file.get("href")?))))
         {
@@ -178,10 +178,12 @@ impl<R: Read + Seek> Ova<'_, R> {
             };
             let bytes: u64 = self.open(&name)?.1.iter().map(|(_, length)| length).sum();
             // Some programs write 0 for a size that they do not know.
-            let said = file.get("size").and_then(|size| size.trim().parse().ok());
-            if let Some(said) = said.filter(|said| ![0, bytes].contains(said)) {
+            let declared_bytes = file.get("size").and_then(|size| size.trim().parse().ok());
+            if let Some(declared_bytes) =
+                declared_bytes.filter(|declared_bytes| ![0, bytes].contains(declared_bytes))
+            {
                 return Err(invalid(format!(
-                    "the OVA's part {} has {bytes} bytes, and its descriptor says {said}; {AGAIN}",
+                    "the OVA's part {} has {bytes} bytes, and its descriptor says {declared_bytes}; {AGAIN}",
                     quoted(name)
                 )));
             }
@@ -201,7 +203,7 @@ impl<R: Read + Seek> Ova<'_, R> {
     }
 
     fn verify_checksums(&mut self) -> Result<(), Problem> {
-        let Some((shown, text)) = self.text(".mf")? else {
+        let Some((manifest_name, text)) = self.text(".mf")? else {
             return Ok(());
         };
         let mut verified = BTreeSet::new();
@@ -220,7 +222,7 @@ impl<R: Read + Seek> Ova<'_, R> {
             let digits = digits.trim().trim_start_matches('=').trim().to_lowercase();
             let algorithms = [&SHA1_FOR_LEGACY_USE_ONLY, &SHA256, &SHA512];
             let algorithm = algorithms.into_iter().find(|algorithm| algorithm.output_len() * 2 == digits.len()).ok_or_else(|| {
-                invalid(format!("line {number} of the OVA's manifest {shown} is not like SHA256(disk1.vmdk)= DIGITS; {AGAIN}"))
+                invalid(format!("line {number} of the OVA's manifest {manifest_name} is not like SHA256(disk1.vmdk)= DIGITS; {AGAIN}"))
             })?;
             if !verified.insert((name, digits.clone())) {
                 continue;
@@ -236,7 +238,7 @@ impl<R: Read + Seek> Ova<'_, R> {
             )?;
             if HEXLOWER.encode(hash.finish().as_ref()) != digits {
                 return Err(invalid(format!(
-                    "the OVA's part {} does not match its checksum in {shown}; {AGAIN}",
+                    "the OVA's part {} does not match its checksum in {manifest_name}; {AGAIN}",
                     quoted(name)
                 )));
             }
@@ -247,23 +249,23 @@ impl<R: Read + Seek> Ova<'_, R> {
 
 impl<R: Read + Seek> Read for Joined<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.1.pop_if(|(_, left)| *left == 0).is_some() {}
-        let Some((offset, left)) = self.1.last_mut() else {
+        while self.1.pop_if(|(_, remaining)| *remaining == 0).is_some() {}
+        let Some((offset, remaining)) = self.1.last_mut() else {
             return Ok(0);
         };
-        let (part, _) = buffer.split_at_mut((*left).min(buffer.len() as u64) as usize);
+        let (part, _) = buffer.split_at_mut((*remaining).min(buffer.len() as u64) as usize);
         self.0
             .seek(SeekFrom::Start(*offset))
             .and_then(|_| self.0.read_exact(part))?;
         *offset += part.len() as u64;
-        *left -= part.len() as u64;
+        *remaining -= part.len() as u64;
         Ok(part.len())
     }
 }
 
 fn for_each_chunk(
     mut file: impl Read,
-    mut take: impl FnMut(&[u8]) -> Result<(), Problem>,
+    mut consume: impl FnMut(&[u8]) -> Result<(), Problem>,
     context: &CallContext,
 ) -> Result<(), Problem> {
     let mut chunk = Vec::new();
@@ -275,7 +277,7 @@ fn for_each_chunk(
         .map_err(unreadable)?
         != 0
     {
-        context.check().and_then(|()| take(&chunk))?;
+        context.check().and_then(|()| consume(&chunk))?;
         done += chunk.len() as u64;
         context.report(done, None);
         chunk.clear();
@@ -287,7 +289,7 @@ fn for_each_chunk(
 fn elements(xml: &str, name: &str) -> Result<Vec<BTreeMap<String, String>>, String> {
     let mut reader = quick_xml::Reader::from_str(xml);
     let mut found = Vec::new();
-    let mut open = 0;
+    let mut depth = 0;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     loop {
         let start = reader.buffer_position();
@@ -303,10 +305,10 @@ fn elements(xml: &str, name: &str) -> Result<Vec<BTreeMap<String, String>>, Stri
             )
         };
         let event = event.map_err(|error| with_line(&error))?;
-        open +=
+        depth +=
             i64::from(matches!(event, Event::Start(_))) - i64::from(matches!(event, Event::End(_)));
         if event == Event::Eof {
-            return if open == 0 {
+            return if depth == 0 {
                 Ok(found)
             } else {
                 Err(with_line(&"it ends too early"))

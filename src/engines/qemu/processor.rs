@@ -40,7 +40,7 @@ impl Processor {
             .and_then(Value::as_object)
             .cloned()
             .unwrap_or_default();
-        let named = |is_on| {
+        let features_with_value = |is_on| {
             properties
                 .iter()
                 .filter(|(_, value)| **value == json!(is_on))
@@ -54,8 +54,8 @@ impl Processor {
             .to_owned();
         Self {
             vendor,
-            features: named(true),
-            lacks: named(false),
+            features: features_with_value(true),
+            lacks: features_with_value(false),
         }
     }
 
@@ -137,11 +137,11 @@ pub(super) fn argument(
     is_emulated: bool,
 ) -> String {
     let (name, added) = parts(model, is_emulated);
-    let mut words = vec![name.to_owned()];
-    words.extend(added.iter().map(|feature| format!("{feature}=on")));
-    words.extend(hidden.iter().map(|feature| format!("{feature}=off")));
-    words.extend(address_bits.map(|bits| format!("host-phys-bits=off,phys-bits={bits}")));
-    words.join(",")
+    let mut options = vec![name.to_owned()];
+    options.extend(added.iter().map(|feature| format!("{feature}=on")));
+    options.extend(hidden.iter().map(|feature| format!("{feature}=off")));
+    options.extend(address_bits.map(|bits| format!("host-phys-bits=off,phys-bits={bits}")));
+    options.join(",")
 }
 
 /// The widest physical addresses that a guest can have here; `None` if the kernel does not report

@@ -77,7 +77,8 @@ impl Qmp {
     pub(super) fn wait_for_event(&mut self, limit: Duration) {
         if !std::mem::take(&mut self.has_skipped_event) && self.stream.buffer().is_empty() {
             let limit = Timespec::try_from(limit).unwrap_or_default();
-            let _event_or_late = poll(
+            // The caller checks its condition again, whatever has ended the wait.
+            let _ = poll(
                 &mut [PollFd::new(self.stream.get_ref(), PollFlags::IN)],
                 Some(&limit),
             );
@@ -116,16 +117,16 @@ impl Qmp {
         arguments: Value,
         file: Option<BorrowedFd<'_>>,
     ) -> Result<Value, Problem> {
-        let what = format!("ask QEMU for {command}");
+        let action = format!("ask QEMU for {command}");
         self.send(&json!({"execute": command, "arguments": arguments}), file)
-            .failed_to(&what)?;
+            .failed_to(&action)?;
         for _ in 0..MAX_EVENTS {
             let mut line = Vec::new();
             (&mut self.stream)
                 .take(MAX_LINE)
                 .read_until(b'\n', &mut line)
-                .failed_to(&what)?;
-            let mut message: Value = serde_json::from_slice(&line).failed_to(&what)?;
+                .failed_to(&action)?;
+            let mut message: Value = serde_json::from_slice(&line).failed_to(&action)?;
             if let Some(answer) = message.get_mut("return") {
                 return Ok(answer.take());
             }

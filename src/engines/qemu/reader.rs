@@ -63,6 +63,8 @@ pub(super) fn end(server_dir: &ServerDir) -> Result<File, Problem> {
 /// Ends the reader that a killed service has left.
 pub(crate) fn recover(server_dir: &ServerDir) {
     if Machine::find(&server_dir_beside(server_dir)).is_some() {
-        let _ended_by_the_next_start = end(server_dir);
+        // After a failure, the machine's next start ends the reader. The returned lock is dropped
+        // with this block.
+        let _lock = end(server_dir);
     }
 }

@@ -27,9 +27,9 @@ impl Line {
         let lock = lock(server_dir).ok_or_else(|| {
             invalid("another session has the serial console; leave that one first")
         })?;
-        let (socket, far) = UnixStream::pair().failed_to("open the serial console")?;
+        let (socket, qemu_end) = UnixStream::pair().failed_to("open the serial console")?;
         let mut qmp = machine.connect()?;
-        qmp.name_file("serial", &far)?;
+        qmp.name_file("serial", &qemu_end)?;
         let address = json!({"type": "fd", "data": {"str": "serial"}});
         qmp.ask(
             "chardev-change",
@@ -45,7 +45,8 @@ impl Line {
 
 impl Drop for Line {
     fn drop(&mut self) {
-        let _the_machine_has_ended = self.machine.ask("chardev-change", ring_buffer());
+        // Fails only if the VM has exited.
+        let _ = self.machine.ask("chardev-change", ring_buffer());
     }
 }
 
@@ -54,15 +55,16 @@ pub(super) fn recover(machine: &Machine) {
     let Some(_lock) = lock(&machine.server_dir) else {
         return;
     };
-    let all = machine.ask("query-chardev", json!({})).unwrap_or_default();
-    let is_ring = |one: &Value| one.get("filename").is_some_and(|name| name == "ringbuf");
-    let mut consoles = all
+    let devices = machine.ask("query-chardev", json!({})).unwrap_or_default();
+    let is_ring = |device: &Value| device.get("filename").is_some_and(|name| name == "ringbuf");
+    let mut consoles = devices
         .as_array()
         .into_iter()
         .flatten()
         .filter(|device| device.get("label") == Some(&json!("console")));
     if consoles.any(|console| !is_ring(console)) {
-        let _left_for_the_next_session = machine.ask("chardev-change", ring_buffer());
+        // After a failure, the next session restores the ring buffer.
+        let _ = machine.ask("chardev-change", ring_buffer());
     }
 }
 

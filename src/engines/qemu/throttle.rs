@@ -26,12 +26,12 @@ pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
     let disk = super::qmp::items(&disks)
         .find(is_virtio)
         .ok_or_else(|| failed("QEMU lists no disk of the machine"))?;
-    let present = |name| {
+    let current_limit = |name| {
         disk.get("inserted")
             .and_then(|node| node.get(name))
             .and_then(Value::as_u64)
     };
-    if ["bps_rd", "bps_wr"].map(present) == [Some(rate); 2] {
+    if ["bps_rd", "bps_wr"].map(current_limit) == [Some(rate); 2] {
         return Ok(());
     }
     let throttle = json!({

@@ -73,7 +73,7 @@ impl Facts {
         }
     }
 
-    fn probe(guest: impl FnOnce() -> Result<(), i32>) -> Self {
+    fn probe(run_test_guest: impl FnOnce() -> Result<(), i32>) -> Self {
         // Read only as far as needed, since the kernel may query each processor whose lines are
         // read.
         let lines = File::open("/proc/cpuinfo").map(|file| BufReader::new(file).lines());
@@ -96,7 +96,7 @@ impl Facts {
             guest: None,
         };
         if facts.judge() == Virtualization::Active && program::is_installed(PROGRAM) {
-            facts.guest = Some(guest());
+            facts.guest = Some(run_test_guest());
         }
         facts
     }
@@ -171,11 +171,12 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
         .spawn()
         .map_err(errno_of)?;
     let is_in_time = wait_for(TEST_GUEST_TIMEOUT, || !matches!(child.try_wait(), Ok(None)));
-    let _ended = child.kill();
+    // Fails if QEMU has exited.
+    let _ = child.kill();
     if child.wait().map_err(errno_of)?.code() == Some(GUEST_EXIT) {
         return Ok(());
     }
-    let said = child
+    let error_output = child
         .stderr
         .and_then(|pipe| records::contents(pipe).ok())
         .unwrap_or_default();
@@ -184,15 +185,15 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     } else {
         Errno::TIMEDOUT
     };
-    Err(errno_in_output(&String::from_utf8_lossy(&said)).unwrap_or(fallback.raw_os_error()))
+    Err(errno_in_output(&String::from_utf8_lossy(&error_output)).unwrap_or(fallback.raw_os_error()))
 }
 
 /// Finds the errno in QEMU's error output, whose lines end with the `strerror` text.
-fn errno_in_output(said: &str) -> Option<i32> {
+fn errno_in_output(output: &str) -> Option<i32> {
     (1..=Errno::HWPOISON.raw_os_error()).find(|number| {
         let text = io::Error::from_raw_os_error(*number).to_string();
         text.split_once(" (")
-            .is_some_and(|(text, _)| said.lines().any(|line| line.ends_with(text)))
+            .is_some_and(|(text, _)| output.lines().any(|line| line.ends_with(text)))
     })
 }
 

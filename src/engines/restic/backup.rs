@@ -75,13 +75,13 @@ impl Repository<'_> {
                 call.arguments.push("--force".to_owned());
                 Ok(self.save(&call, point)?)
             }
-            saved => Ok(saved?),
+            result => Ok(result?),
         }
     }
 
     fn save(&self, call: &Call<'_>, point: RecoveryPointId) -> Result<u64, Failure> {
         let mut summary = Report::default();
-        let saved = self.run_when_unlocked(call, &mut |line| match serde_json::from_slice(line) {
+        let result = self.run_when_unlocked(call, &mut |line| match serde_json::from_slice(line) {
             Ok(Report {
                 bytes_done: Some(done),
                 total_bytes,
@@ -95,7 +95,10 @@ impl Repository<'_> {
             ) => summary = report,
             Ok(_) | Err(_) => {}
         });
-        match (saved, summary.snapshot_id.filter(|id| snapshots::is_id(id))) {
+        match (
+            result,
+            summary.snapshot_id.filter(|id| snapshots::is_id(id)),
+        ) {
             (Ok(()), Some(_)) => Ok(summary.total_bytes_processed),
             (Ok(()), None) => Err(failed("restic has not named the snapshot that it saved").into()),
             (Err(failure), Some(id)) => self.void(&id, point).and(Err(failure)),

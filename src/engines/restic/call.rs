@@ -104,7 +104,7 @@ impl Repository<'_> {
             &self.location,
             call.arguments.first().map_or("", String::as_str),
         );
-        let mut work = Work {
+        let mut progress = Work {
             at: began,
             bytes: 0,
             ticks: 0,
@@ -114,8 +114,11 @@ impl Repository<'_> {
         loop {
             self.context.check()?;
             // Check for the exit before the last read, so that no output is lost.
-            let end = running.0.try_wait().failed_to("wait for restic")?;
-            for line in output.take(end.is_some()).failed_to("read from restic")? {
+            let exit_status = running.0.try_wait().failed_to("wait for restic")?;
+            for line in output
+                .take(exit_status.is_some())
+                .failed_to("read from restic")?
+            {
                 if is_released {
                     read(&line);
                 } else if line == sandbox::READY {
@@ -126,18 +129,21 @@ impl Repository<'_> {
                         .map(|(path, text)| (*path, text.as_bytes()));
                     let input =
                         sandbox::release(&mut running.0, files).failed_to("start restic")?;
-                    let _unwanted = call.input.as_ref().map(|taker| taker.send(input));
+                    let _unwanted = call.input.as_ref().map(|sender| sender.send(input));
                     is_released = true;
                 }
             }
-            for line in errors.take(end.is_some()).failed_to("read from restic")? {
+            for line in errors
+                .take(exit_status.is_some())
+                .failed_to("read from restic")?
+            {
                 let line = String::from_utf8_lossy(&line);
-                call.errors.inspect(|note| note(&line));
+                call.errors.inspect(|on_error| on_error(&line));
                 if messages.add(&line, began.elapsed()) {
                     return Err(messages.failure(None, false));
                 }
             }
-            if let Some(status) = end {
+            if let Some(status) = exit_status {
                 return if status.success() && !messages.has_refused_removal() {
                     Ok(())
                 } else {
@@ -146,9 +152,10 @@ impl Repository<'_> {
             }
             if checked_at.elapsed() >= CHECK_INTERVAL {
                 checked_at = Instant::now();
-                let written = work.measure(running.0.id(), output.total_bytes + errors.total_bytes);
+                let written =
+                    progress.measure(running.0.id(), output.total_bytes + errors.total_bytes);
                 call.watch.map_or(Ok(()), |watch| watch(written))?;
-                if work.at.elapsed() >= TIMEOUT {
+                if progress.at.elapsed() >= TIMEOUT {
                     return Err(messages.stall(self.is_folder_full()));
                 }
             }
@@ -193,11 +200,12 @@ impl Repository<'_> {
 
 fn wait_for_output(outputs: [&Lines; 2], child: &mut Child) {
     let pipes = outputs.iter().filter_map(|lines| lines.pipe.as_ref());
-    let mut open: Vec<_> = pipes.map(|pipe| PollFd::new(pipe, PollFlags::IN)).collect();
-    if open.is_empty() {
+    let mut poll_fds: Vec<_> = pipes.map(|pipe| PollFd::new(pipe, PollFlags::IN)).collect();
+    if poll_fds.is_empty() {
         wait_for(CHECK_INTERVAL, || !matches!(child.try_wait(), Ok(None)));
     } else {
-        let _interrupted = poll(&mut open, Some(&POLL_INTERVAL));
+        // An interrupted poll only leads to another pass of the caller's loop.
+        let _ = poll(&mut poll_fds, Some(&POLL_INTERVAL));
     }
 }
 
@@ -215,19 +223,19 @@ impl Lines {
     /// Returns the lines that have arrived. Once restic has exited, the last one needs no line
     /// break.
     fn take(&mut self, has_ended: bool) -> io::Result<Vec<Vec<u8>>> {
-        let mut new = Vec::new();
+        let mut received = Vec::new();
         match self
             .pipe
             .as_ref()
-            .map(|pipe| pipe.take(MAX_LINE_BYTES as u64).read_to_end(&mut new))
+            .map(|pipe| pipe.take(MAX_LINE_BYTES as u64).read_to_end(&mut received))
         {
             Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
             Some(Ok(_)) => self.pipe = None,
             Some(Err(_)) | None => {}
         }
-        self.total_bytes += new.len() as u64;
+        self.total_bytes += received.len() as u64;
         let mut lines = Vec::new();
-        for chunk in new.split_inclusive(|byte| *byte == b'\n') {
+        for chunk in received.split_inclusive(|byte| *byte == b'\n') {
             self.unfinished
                 .extend(chunk.strip_suffix(b"\n").unwrap_or(chunk));
             if self.unfinished.len() >= MAX_LINE_BYTES {
@@ -278,10 +286,10 @@ impl Work {
 impl Drop for Running {
     fn drop(&mut self) {
         if matches!(self.0.try_wait(), Ok(None)) {
-            let _ended = kill_process(Pid::from_child(&self.0), Signal::INT);
+            let _ = kill_process(Pid::from_child(&self.0), Signal::INT);
             wait_for(GRACE_PERIOD, || !matches!(self.0.try_wait(), Ok(None)));
         }
-        let _ended = self.0.kill();
-        let _ended = self.0.wait();
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }

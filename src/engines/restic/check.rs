@@ -57,7 +57,7 @@ struct Damage {
 impl Damage {
     fn note(&mut self, line: &str) {
         let id = |rest: &str| {
-            rest.split(|one: char| !one.is_ascii_hexdigit())
+            rest.split(|character: char| !character.is_ascii_hexdigit())
                 .next()
                 .filter(|id| is_id(id))
                 .map(str::to_owned)
@@ -76,7 +76,7 @@ impl Damage {
         }
         // Ignore indented lines, which may contain the name of a guest's file.
         self.has_stale_index |=
-            !line.starts_with(' ') && STALE_INDEX.iter().any(|words| line.contains(words));
+            !line.starts_with(' ') && STALE_INDEX.iter().any(|phrase| line.contains(phrase));
         self.has_unreadable_tree |= line.trim_start().starts_with("decrypting blob");
     }
 
@@ -125,20 +125,20 @@ impl Repository<'_> {
     fn find_damage(&self, share: Option<DataShare>) -> Result<Option<(Damage, Problem)>, Failure> {
         let damage = RefCell::new(Damage::default());
         let note = |line: &str| damage.borrow_mut().note(line);
-        let extent = share.map_or("--with-cache".to_owned(), |share| {
+        let scope_option = share.map_or("--with-cache".to_owned(), |share| {
             format!("--read-data-subset={share}")
         });
         // Without this option, version 0.14 puts its temporary cache into the sandbox's memory.
         let call = Call {
             errors: Some(&note),
-            ..Call::reading(&["check", "--cache-dir=/cache", &extent])
+            ..Call::reading(&["check", "--cache-dir=/cache", &scope_option])
         };
         match self.run(&call, &mut |_| {}) {
             Err(Failure {
                 cause: Cause::Damaged | Cause::BadParent,
                 problem,
             }) => Ok(Some((damage.take(), problem))),
-            ended => ended.map(|()| None),
+            result => result.map(|()| None),
         }
     }
 

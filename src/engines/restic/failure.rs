@@ -222,7 +222,7 @@ impl<'a> Messages<'a> {
             ));
         }
         let Some((request, _)) = line.split_once(RETRY) else {
-            return SKIPPED_FILE.iter().any(|words| line.contains(words));
+            return SKIPPED_FILE.iter().any(|phrase| line.contains(phrase));
         };
         if self.retried.len() >= MAX_RETRIED_REQUESTS {
             self.retried.pop_last();
@@ -236,13 +236,18 @@ impl<'a> Messages<'a> {
     }
 
     fn cause_in(&self, line: &str) -> Option<Cause> {
-        let has = |signs: &[&str]| signs.iter().any(|words| line.contains(words));
-        let is_lost = has(&["(<data/", "(<index/"]) && !has(&["save(<"]) && has(&LOST_FILE);
+        let contains_any = |patterns: &[&str]| patterns.iter().any(|phrase| line.contains(phrase));
+        let is_lost = contains_any(&["(<data/", "(<index/"])
+            && !contains_any(&["save(<"])
+            && contains_any(&LOST_FILE);
         (SIGNS
             .iter()
-            .find(|(_, signs)| has(signs))
+            .find(|(_, patterns)| contains_any(patterns))
             .map(|(cause, _)| *cause))
-        .or((REMOVERS.contains(&self.command) && has(&NO_REMOVAL)).then_some(Cause::Refused))
+        .or(
+            (REMOVERS.contains(&self.command) && contains_any(&NO_REMOVAL))
+                .then_some(Cause::Refused),
+        )
         .or(is_lost.then_some(Cause::Damaged))
     }
 
@@ -302,7 +307,7 @@ impl<'a> Messages<'a> {
         last.map_or_else(|| "no message".to_owned(), |(_, line)| line.clone())
     }
 
-    fn explain(&self, cause: Cause, said: &str) -> Failure {
+    fn explain(&self, cause: Cause, message: &str) -> Failure {
         let location = quoted(&self.location.shown);
         let (code, detail) = match cause {
             Cause::WrongPassword => (
@@ -323,16 +328,16 @@ impl<'a> Messages<'a> {
             Cause::Untrusted => (
                 ProblemCode::Invalid,
                 format!(
-                    "the server of {location} is not trusted; check SFTP_HOST_KEY or CA_CERTIFICATE: {said}"
+                    "the server of {location} is not trusted; check SFTP_HOST_KEY or CA_CERTIFICATE: {message}"
                 ),
             ),
             Cause::Refused => (
                 ProblemCode::Invalid,
-                format!("the server of {location} refuses the keys or the request: {said}"),
+                format!("the server of {location} refuses the keys or the request: {message}"),
             ),
             Cause::Unreachable => (
                 ProblemCode::TargetUnreachable,
-                format!("cannot reach the repository {location}: {said}"),
+                format!("cannot reach the repository {location}: {message}"),
             ),
             Cause::NoSession => (
                 ProblemCode::Invalid,
@@ -347,21 +352,21 @@ impl<'a> Messages<'a> {
             Cause::Stalled => (
                 ProblemCode::CopyTimeout,
                 format!(
-                    "the repository {location} has been silent for {} s: {said}",
+                    "the repository {location} has been silent for {} s: {message}",
                     TIMEOUT.as_secs()
                 ),
             ),
             Cause::Incomplete => (
                 ProblemCode::EngineFailed,
-                format!("restic could not read all files of the server: {said}"),
+                format!("restic could not read all files of the server: {message}"),
             ),
             Cause::Damaged | Cause::BadParent => (
                 ProblemCode::EngineFailed,
-                format!("{DAMAGE_PREFIX} {location}: {said}"),
+                format!("{DAMAGE_PREFIX} {location}: {message}"),
             ),
             Cause::Other => (
                 ProblemCode::EngineFailed,
-                format!("restic failed in {location}: {said}"),
+                format!("restic failed in {location}: {message}"),
             ),
         };
         Failure {

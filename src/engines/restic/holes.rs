@@ -23,23 +23,23 @@ pub(super) fn check(
     disk_bytes: Option<u64>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let top = volume.join(ROOTFS);
-    let mut folders = vec![top.clone()];
-    let mut read = 0_u64;
-    let mut held = 0_u64;
+    let root = volume.join(ROOTFS);
+    let mut folders = vec![root.clone()];
+    let mut apparent_size = 0_u64;
+    let mut stored_size = 0_u64;
     let mut largest = (0, PathBuf::new());
     while let Some(folder) = folders.pop() {
         context.check()?;
         // Errors are ignored here, since restic reports what cannot be read.
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             match entry.metadata() {
-                Ok(found) if found.is_dir() => folders.push(entry.path()),
-                Ok(found) if found.is_file() => {
-                    let allocated = found.blocks().saturating_mul(512) / found.nlink().max(1);
-                    read = read.saturating_add(found.len());
-                    held = held.saturating_add(allocated);
-                    if largest.0 < found.len() {
-                        largest = (found.len(), entry.path());
+                Ok(metadata) if metadata.is_dir() => folders.push(entry.path()),
+                Ok(metadata) if metadata.is_file() => {
+                    let allocated = metadata.blocks().saturating_mul(512) / metadata.nlink().max(1);
+                    apparent_size = apparent_size.saturating_add(metadata.len());
+                    stored_size = stored_size.saturating_add(allocated);
+                    if largest.0 < metadata.len() {
+                        largest = (metadata.len(), entry.path());
                     }
                 }
                 Ok(_) | Err(_) => {}
@@ -47,17 +47,22 @@ pub(super) fn check(
         }
     }
     // The sum can exceed the disk, since files that share blocks each report all of them.
-    let held = held.min(disk_bytes.unwrap_or(u64::MAX));
-    if read <= held.saturating_mul(FACTOR).saturating_add(SPARE_BYTES) {
+    let stored_size = stored_size.min(disk_bytes.unwrap_or(u64::MAX));
+    if apparent_size
+        <= stored_size
+            .saturating_mul(FACTOR)
+            .saturating_add(SPARE_BYTES)
+    {
         return Ok(());
     }
     let name = quoted(
         Path::new("/")
-            .join(largest.1.strip_prefix(&top).unwrap_or(&largest.1))
+            .join(largest.1.strip_prefix(&root).unwrap_or(&largest.1))
             .display(),
     );
-    let [read, held, size] = [read, held, largest.0].map(format_bytes);
+    let [apparent_size, stored_size, size] =
+        [apparent_size, stored_size, largest.0].map(format_bytes);
     Err(invalid(format!(
-        "restic would read {read} from a volume of {held}; remove or shorten the sparse file {name}, which has {size}"
+        "restic would read {apparent_size} from a volume of {stored_size}; remove or shorten the sparse file {name}, which has {size}"
     )))
 }

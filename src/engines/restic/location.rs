@@ -74,22 +74,24 @@ impl Location {
                 "the repository's password must be text of 1 to 32,768 bytes",
             ));
         }
-        let given = access
+        let pairs = access
             .secrets
             .variables
             .iter()
             .map(|(name, value)| (name.as_str(), value.0.as_str()));
-        let variables: Variables<'_> = given.collect();
-        let hidden = variables
+        let variables: Variables<'_> = pairs.collect();
+        let secret_values = variables
             .iter()
             .filter(|(name, _)| !PUBLIC_VARIABLES.contains(name));
-        let hidden = hidden.map(|(_, value)| *value).chain([password.as_str()]);
+        let secret_values = secret_values
+            .map(|(_, value)| *value)
+            .chain([password.as_str()]);
         let mut location = Self {
             shown: text.to_owned(),
             backend: Backend::Folder(text.into()),
             environment: vec![("RESTIC_PASSWORD", password.clone())],
             files: Vec::new(),
-            secrets: hidden
+            secrets: secret_values
                 .flat_map(|value| [percent_encoded(value), value.to_owned()])
                 .collect(),
         };
@@ -298,7 +300,7 @@ fn known_host(value: &str) -> Result<String, Problem> {
     let is_key = |kind: &str, key: &str| {
         ["ssh-", "ecdsa-"]
             .iter()
-            .any(|start| kind.starts_with(start))
+            .any(|prefix| kind.starts_with(prefix))
             && BASE64.decode(key.as_bytes()).is_ok()
     };
     let found = words

@@ -63,8 +63,8 @@ impl Locks {
 
 impl Repository<'_> {
     pub(super) fn unlock(&self) -> Result<(), Failure> {
-        let alone = self.locks.writers.try_write();
-        let unlocks_as = Some(if alone.is_ok() {
+        let exclusive_guard = self.locks.writers.try_write();
+        let unlocks_as = Some(if exclusive_guard.is_ok() {
             self.locks.host_name.as_str()
         } else {
             OTHER_NAME
@@ -102,10 +102,11 @@ impl Repository<'_> {
                         Cause::Refused | Cause::Damaged | Cause::BadParent
                     ) =>
                 {
-                    let _the_first_failure_says_more = self.unlock();
+                    // A failure here is ignored: the first one says more.
+                    let _ = self.unlock();
                     return Err(failure);
                 }
-                ended => return ended,
+                result => return result,
             }
         }
     }

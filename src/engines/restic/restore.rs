@@ -104,13 +104,18 @@ impl Repository<'_> {
         Ok(link)
     }
 
-    fn fetch(&self, backup: &Backup, draft: &Path, only: Option<&Path>) -> Result<(), Problem> {
-        let close = || {
+    fn fetch(
+        &self,
+        backup: &Backup,
+        draft: &Path,
+        only_path: Option<&Path>,
+    ) -> Result<(), Problem> {
+        let restrict_draft = || {
             lchown(draft, Some(0), Some(0))?;
             fs::set_permissions(draft, Permissions::from_mode(0o700))
         };
-        close().failed_to("close the volume")?;
-        let total = if only.is_none() {
+        restrict_draft().failed_to("close the volume")?;
+        let total = if only_path.is_none() {
             backup.stored.bytes
         } else {
             None
@@ -127,15 +132,15 @@ impl Repository<'_> {
             ..Call::reading(&arguments)
         };
         call.arguments
-            .extend(only.map(|path| format!("--include={}", pattern(path))));
+            .extend(only_path.map(|path| format!("--include={}", pattern(path))));
         if self.help("restore")?.contains("--sparse") {
             call.arguments.push("--sparse".to_owned());
         }
-        let fetched = self.run(&call, &mut |_| {});
+        let result = self.run(&call, &mut |_| {});
         // Restrict the draft's permissions again, since a link in the backup may have led restic to
         // change the draft's own folder.
-        close().failed_to("close the volume")?;
-        match fetched {
+        restrict_draft().failed_to("close the volume")?;
+        match result {
             Err(Failure {
                 cause: Cause::Full, ..
             }) => Err(Problem::new(
@@ -150,17 +155,17 @@ impl Repository<'_> {
 /// Makes the host the owner of the files beside the root folder. Refuses anything but plain files
 /// there, since a guest could change its own `launch.json` through a link.
 fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
-    let what = "read the restored files";
-    for (count, entry) in fs::read_dir(draft).failed_to(what)?.enumerate() {
-        let entry = entry.failed_to(what)?;
+    let action = "read the restored files";
+    for (count, entry) in fs::read_dir(draft).failed_to(action)?.enumerate() {
+        let entry = entry.failed_to(action)?;
         let name = entry.file_name();
-        let found = entry.metadata().failed_to(what)?;
-        if is_container && name == ROOTFS && found.is_dir() {
+        let metadata = entry.metadata().failed_to(action)?;
+        if is_container && name == ROOTFS && metadata.is_dir() {
             continue;
         }
         if count >= MAX_TOP_FILES
-            || !found.is_file()
-            || found.nlink() > 1
+            || !metadata.is_file()
+            || metadata.nlink() > 1
             || name == ROOTFS
             || name == RAW_DISK
         {
@@ -169,8 +174,8 @@ fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
                 "the backup holds {name}, which no volume has"
             )));
         }
-        lchown(entry.path(), Some(0), Some(0)).failed_to(what)?;
-        fs::set_permissions(entry.path(), Permissions::from_mode(0o600)).failed_to(what)?;
+        lchown(entry.path(), Some(0), Some(0)).failed_to(action)?;
+        fs::set_permissions(entry.path(), Permissions::from_mode(0o600)).failed_to(action)?;
     }
     Ok(())
 }

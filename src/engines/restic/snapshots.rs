@@ -112,7 +112,9 @@ impl Listing {
         let mut seen = BTreeSet::new();
         for snapshot in tagged {
             let id = snapshot.id.clone();
-            if voided.iter().any(|start| id.starts_with(start)) || snapshot.voided().is_some() {
+            if voided.iter().any(|id_prefix| id.starts_with(id_prefix))
+                || snapshot.voided().is_some()
+            {
                 listing.garbage.push(id);
             } else if let Some(manifest) = snapshot.manifest() {
                 let bytes = snapshot

@@ -47,21 +47,21 @@ impl Repository<'_> {
             .ok_or_else(|| invalid("the first line of a state must end with a cluster's id"))?;
         let host = format!("--host={STATE_TAG}");
         let tags = format!("--tag={STATE_TAG},cluster={cluster}");
-        let (sender, started) = mpsc::channel::<ChildStdin>();
+        let (sender, stdin_receiver) = mpsc::channel::<ChildStdin>();
         // restic would save a partial state at the end of its input. After a failure, keep the
         // input open until restic is terminated.
         let feed = move || {
-            let mut input = started.recv().ok()?;
-            let fed = input
+            let mut input = stdin_receiver.recv().ok()?;
+            let copy_result = input
                 .write_all(heading.as_bytes())
                 .and_then(|()| io::copy(&mut state, &mut input));
-            if fed
+            if copy_result
                 .as_ref()
                 .is_err_and(|error| error.kind() != io::ErrorKind::BrokenPipe)
             {
                 self.context.cancel();
             }
-            fed.err().map(|_| input)
+            copy_result.err().map(|_| input)
         };
         thread::scope(|scope| {
             let feeder = thread::Builder::new()
@@ -69,7 +69,7 @@ impl Repository<'_> {
                 .failed_to("start a thread")?;
             let call =
                 Call::writing(&["backup", "--stdin", "--stdin-filename=state", &host, &tags]);
-            let saved = self.run(
+            let result = self.run(
                 &Call {
                     input: Some(sender),
                     ..call
@@ -78,7 +78,7 @@ impl Repository<'_> {
             );
             interrupt();
             let _open_until_now = feeder.join();
-            saved
+            result
         })?;
         // A failure is ignored: a backup may have begun meanwhile, or the server may allow no
         // removal.

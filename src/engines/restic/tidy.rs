@@ -77,7 +77,7 @@ impl Repository<'_> {
         maintenance: RepositoryMaintenance,
     ) -> Result<bool, Failure> {
         self.unlock()?;
-        let unwanted = |listing: &Listing| {
+        let unwanted_ids = |listing: &Listing| {
             let is_expired = |old: &&Backup| {
                 old.stored
                     .manifest
@@ -87,20 +87,20 @@ impl Repository<'_> {
             let old = listing.backups.iter().filter(is_expired).map(|old| &old.id);
             Vec::from_iter(listing.garbage.iter().chain(old).cloned())
         };
-        let ids = unwanted(listing);
+        let ids = unwanted_ids(listing);
         if maintenance.keeps_all || ids.is_empty() {
             return Ok(false);
         }
-        for some in ids.chunks(MAX_FORGOTTEN_PER_CALL) {
+        for batch in ids.chunks(MAX_FORGOTTEN_PER_CALL) {
             let mut call = Call::writing(&["forget"]);
-            call.arguments.extend_from_slice(some);
+            call.arguments.extend_from_slice(batch);
             self.run_when_unlocked(&call, &mut |_| {})?;
         }
         *listing = self.list(TAG)?;
-        match unwanted(listing).len() {
+        match unwanted_ids(listing).len() {
             0 => Ok(true),
-            left => Err(crate::problem::failed(format!(
-                "restic has left {left} expired snapshots in the repository"
+            remaining => Err(crate::problem::failed(format!(
+                "restic has left {remaining} expired snapshots in the repository"
             ))
             .into()),
         }

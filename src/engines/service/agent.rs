@@ -38,17 +38,17 @@ pub(super) fn exec(
     } else {
         None
     };
-    let mut words = Vec::new();
-    words.extend(
+    let mut command_line = Vec::new();
+    command_line.extend(
         exec.user
             .iter()
             .flat_map(|user| ["runuser", "-u", user, "--"]),
     );
     if !exec.env.is_empty() {
-        words.push("env");
-        words.extend(exec.env.iter().map(String::as_str));
+        command_line.push("env");
+        command_line.extend(exec.env.iter().map(String::as_str));
     }
-    words.extend(exec.command.iter().map(String::as_str));
+    command_line.extend(exec.command.iter().map(String::as_str));
     let CommandExit {
         code,
         output,
@@ -56,22 +56,22 @@ pub(super) fn exec(
         is_cut,
     } = run(
         &agent,
-        &words,
+        &command_line,
         input.as_deref().unwrap_or_default(),
         session,
     )?;
-    let what = "send the command's output";
+    let action = "send the command's output";
     if exec.terminal.is_some() {
         let lines = [output, errors].concat();
         session
             .write_all(&Vec::from_iter(lines.split(|byte| *byte == b'\n')).join(&b"\r\n"[..]))
-            .failed_to(what)?;
+            .failed_to(action)?;
     } else {
-        session.write_all(&output).failed_to(what)?;
+        session.write_all(&output).failed_to(action)?;
         errors
             .chunks(MAX_BODY)
             .try_for_each(|part| session.send(Frame::Errors(part.to_vec())))
-            .failed_to(what)?;
+            .failed_to(action)?;
         if input.is_none()
             && session.has_input(Duration::ZERO)
             && matches!(session.receive(), Ok(Frame::Data(_)))
@@ -115,11 +115,11 @@ fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
 /// Runs a program to completion. The program is sent a signal if the session disconnects.
 fn run(
     agent: &Agent,
-    words: &[&str],
+    command_line: &[&str],
     input: &[u8],
     session: &Session,
 ) -> Result<CommandExit, Problem> {
-    let (program, arguments) = words
+    let (program, arguments) = command_line
         .split_first()
         .ok_or_else(|| invalid("no program is named"))?;
     let mut command = json!({"path": program, "arg": arguments, "capture-output": true});
@@ -128,12 +128,12 @@ fn run(
     {
         members.insert("input-data".to_owned(), BASE64.encode(input).into());
     }
-    let process = match agent.ask("guest-exec", command)? {
+    let pid = match agent.ask("guest-exec", command)? {
         Ok(started) => started
             .get("pid")
             .and_then(Value::as_u64)
             .unwrap_or_default(),
-        Err(why) if why.contains("No such file") => {
+        Err(reason) if reason.contains("No such file") => {
             let errors = format!("palisade: {program} is not found in the machine\n").into();
             return Ok(CommandExit {
                 code: NOT_FOUND,
@@ -141,19 +141,19 @@ fn run(
                 ..CommandExit::default()
             });
         }
-        Err(why) => return Err(refusal(&why)),
+        Err(reason) => return Err(refusal(&reason)),
     };
     loop {
         if session.wait_for_cut(POLL_INTERVAL) {
-            let kill = json!({"path": "sh", "arg": ["-c", format!("kill {process}")]});
+            let kill = json!({"path": "sh", "arg": ["-c", format!("kill {pid}")]});
             return agent
                 .execute("guest-exec", kill)
                 .and(Err(failed("the session was cut")));
         }
         // The agent refuses this command while a snapshot has frozen the file systems.
-        let response = match agent.ask("guest-exec-status", json!({"pid": process}))? {
-            Err(why) if why.contains("disabled") => continue,
-            response => response.map_err(|why| refusal(&why))?,
+        let response = match agent.ask("guest-exec-status", json!({"pid": pid}))? {
+            Err(reason) if reason.contains("disabled") => continue,
+            response => response.map_err(|reason| refusal(&reason))?,
         };
         if let Some(exit) = CommandExit::read(&response)? {
             return Ok(exit);
@@ -161,10 +161,9 @@ fn run(
     }
 }
 
-pub(super) fn set_password(server_dir: &ServerDir, word: &Password) -> Result<(), Problem> {
-    password::check(word)?;
-    let arguments =
-        json!({"username": "root", "password": BASE64.encode(word.0.as_bytes()), "crypted": false});
+pub(super) fn set_password(server_dir: &ServerDir, new_password: &Password) -> Result<(), Problem> {
+    password::check(new_password)?;
+    let arguments = json!({"username": "root", "password": BASE64.encode(new_password.0.as_bytes()), "crypted": false});
     Agent::find(server_dir)?
         .execute("guest-set-user-password", arguments)
         .map(drop)

@@ -105,17 +105,19 @@ impl Service {
         match request {
             AloneRequest::Prepare {
                 changed,
-                all,
-                heard,
+                all: all_ids,
+                heard: reachable_hosts,
                 settled,
             } => {
-                *held(&self.alone.host) = Some((since_boot(), heard));
+                *held(&self.alone.host) = Some((since_boot(), reachable_hosts));
                 self.alone.change(|saved| {
                     let known = saved.startable.drain(..).chain(changed);
                     let mut by_id = BTreeMap::from_iter(
                         known.map(|startable| (startable.epoch_token.server, startable)),
                     );
-                    by_id.retain(|id, _| all.as_ref().is_none_or(|all| all.contains(id)));
+                    by_id.retain(|id, _| {
+                        all_ids.as_ref().is_none_or(|all_ids| all_ids.contains(id))
+                    });
                     saved.startable = by_id.into_values().take(MAX_SERVERS).collect();
                     saved
                         .borrowed
@@ -153,7 +155,7 @@ impl Service {
 
     fn start_all(self: &Arc<Self>, servers: &[Startable], is_trial: bool) -> Vec<AloneResult> {
         let start = |server: &Startable| {
-            let started = self.check_holder(server).and_then(|()| {
+            let result = self.check_holder(server).and_then(|()| {
                 if is_trial {
                     Ok(())
                 } else {
@@ -163,17 +165,17 @@ impl Service {
             AloneResult {
                 name: server.definition.name.clone(),
                 exclusivity: server.exclusivity,
-                problem: started.err(),
+                problem: result.err(),
             }
         };
-        let shares = servers.chunks(servers.len().div_ceil(MAX_STARTS).max(1));
+        let batches = servers.chunks(servers.len().div_ceil(MAX_STARTS).max(1));
         thread::scope(|scope| {
             let starts = Vec::from_iter(
-                shares.map(|share| scope.spawn(|| Vec::from_iter(share.iter().map(start)))),
+                batches.map(|batch| scope.spawn(|| Vec::from_iter(batch.iter().map(start)))),
             );
             starts
                 .into_iter()
-                .filter_map(|share| share.join().ok())
+                .filter_map(|batch| batch.join().ok())
                 .flatten()
                 .collect()
         })
@@ -186,7 +188,7 @@ impl Service {
         let host = held(&self.alone.host)
             .clone()
             .filter(|(at, _)| since_boot() < *at + PEER_REPORT_VALIDITY);
-        if host.is_some_and(|(_, heard)| heard.contains(&holder))
+        if host.is_some_and(|(_, reachable_hosts)| reachable_hosts.contains(&holder))
             && !self.alone.is_borrowed(server.epoch_token.server)
         {
             return Err(Problem::new(ProblemCode::Fenced, "its own host answers"));

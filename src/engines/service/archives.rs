@@ -91,7 +91,7 @@ impl Service {
 
     /// Writes the manifests, and continues after a failure, so that a lost pool blocks no other.
     /// Returns the first problem.
-    fn describe(&self, all: &[(String, Manifest)]) -> Result<(), Problem> {
+    fn describe(&self, entries: &[(String, Manifest)]) -> Result<(), Problem> {
         let mut stores = BTreeMap::new();
         let mut write = |(pool, manifest): &(String, Manifest)| {
             if self.pools.is_shared(pool) {
@@ -105,8 +105,8 @@ impl Service {
             manifests::write(&store.home(), manifest)
         };
         let mut result = Ok(());
-        for one in all {
-            result = result.and(write(one));
+        for entry in entries {
+            result = result.and(write(entry));
         }
         result
     }

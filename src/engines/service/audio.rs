@@ -52,37 +52,43 @@ impl Service {
         let plugged = links
             .iter()
             .filter(|link| ports::is_server_port(link) && link.is_up);
-        let present = (running, Vec::from_iter(plugged.map(|link| link.number)));
-        let mut servers = Vec::from_iter(present.0.iter().map(|&server_id| ServerAudio {
+        let current = (running, Vec::from_iter(plugged.map(|link| link.number)));
+        let mut servers = Vec::from_iter(current.0.iter().map(|&server_id| ServerAudio {
             server: server_id,
             ..ServerAudio::default()
         }));
-        if present != *matched {
-            let mut found = BTreeMap::new();
-            let mut is_whole = true;
-            for (position, server_id) in present.0.iter().enumerate() {
+        if current != *matched {
+            let mut port_owners = BTreeMap::new();
+            let mut has_all_ports = true;
+            for (position, server_id) in current.0.iter().enumerate() {
                 let server_ports = guest(&self.server_dirs.of(*server_id))
                     .and_then(|guest| guest.ports(&links).ok());
-                is_whole &= server_ports.is_some();
-                found.extend(
+                has_all_ports &= server_ports.is_some();
+                port_owners.extend(
                     server_ports
                         .into_iter()
                         .flatten()
                         .map(|port| (port.number, position)),
                 );
             }
-            for port in found.keys().filter(|port| !attached.contains_key(port)) {
+            for port in port_owners
+                .keys()
+                .filter(|port| !attached.contains_key(port))
+            {
                 let outcome = counters
                     .attach(*port)
                     .or_else(|error| if has_gone(&error) { Ok(()) } else { Err(error) });
                 outcome.failed_to("attach the classifier for audio")?;
             }
-            for port in attached.keys().filter(|port| !found.contains_key(port)) {
+            for port in attached
+                .keys()
+                .filter(|port| !port_owners.contains_key(port))
+            {
                 counters.detach(*port);
             }
-            *attached = found;
-            *matched = if is_whole {
-                present
+            *attached = port_owners;
+            *matched = if has_all_ports {
+                current
             } else {
                 Default::default()
             };

@@ -45,8 +45,8 @@ impl Scan {
 
 impl Service {
     pub(super) fn busiest_processes(self: &Arc<Self>) -> Result<BusiestProcesses, Problem> {
-        let mut last = held(&self.busiest.0);
-        if !last.is_fresh() && !last.is_running {
+        let mut last_scan = held(&self.busiest.0);
+        if !last_scan.is_fresh() && !last_scan.is_running {
             spawn_background(self, |service| {
                 let processes = scan(&service.server_dirs.all());
                 *held(&service.busiest.0) = Scan {
@@ -55,18 +55,18 @@ impl Service {
                     is_running: false,
                 };
             })?;
-            last.is_running = true;
+            last_scan.is_running = true;
         }
-        drop(last);
+        drop(last_scan);
         let is_in_time = wait_for(SCAN_TIMEOUT, || !held(&self.busiest.0).is_running);
-        let last = held(&self.busiest.0);
+        let last_scan = held(&self.busiest.0);
         let stale_millis = if is_in_time {
             None
         } else {
-            last.finished.map(|at| millis(at.elapsed()))
+            last_scan.finished.map(|at| millis(at.elapsed()))
         };
         Ok(BusiestProcesses {
-            processes: last.processes.clone(),
+            processes: last_scan.processes.clone(),
             stale_millis,
         })
     }
@@ -94,13 +94,13 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<Serv
     let describe = |(cpu_permille, id, stat): (u32, u32, Stat)| {
         let process = Process::open(id)?;
         let memory_bytes = process.resident_bytes().unwrap_or(0);
-        let shown = engine_protocol::Process {
+        let summary = engine_protocol::Process {
             id,
             name: stat.name,
             cpu_permille,
             memory_bytes,
         };
-        Some((shown, server_of(&process, server_dirs)))
+        Some((summary, server_of(&process, server_dirs)))
     };
     busy.into_iter()
         .filter_map(describe)

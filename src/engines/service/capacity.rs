@@ -17,11 +17,11 @@ impl Service {
         let memory = plumbing::proc::memory().failed_to("read the host's memory")?;
         let processors =
             thread::available_parallelism().failed_to("count the host's processors")?;
-        let room = |Space {
-                        pool,
-                        total_bytes,
-                        free_bytes,
-                    }| PoolRoom {
+        let to_pool_room = |Space {
+                                pool,
+                                total_bytes,
+                                free_bytes,
+                            }| PoolRoom {
             pool,
             total_bytes,
             free_bytes,
@@ -29,7 +29,7 @@ impl Service {
         Ok(Capacity {
             memory_bytes: memory.total_bytes,
             processors: processors.get().try_into().unwrap_or(u32::MAX),
-            pools: self.pools.space().into_iter().map(room).collect(),
+            pools: self.pools.space().into_iter().map(to_pool_room).collect(),
             taken_macs: macs::taken(gateways).failed_to("list the host's MAC addresses")?,
         })
     }
@@ -55,15 +55,15 @@ impl Service {
                 self.pools.remove(name)
             }
             PoolChange::Scrub => {
-                let ended =
+                let result =
                     background::run(Priority::Background, || self.pools.scrub(name, context));
                 self.check_disks_soon(name);
-                ended
+                result
             }
             PoolChange::Replace { old, new } => {
-                let ended = self.pools.replace_disk(name, &old, &new, context);
+                let result = self.pools.replace_disk(name, &old, &new, context);
                 self.check_disks_soon(name);
-                ended
+                result
             }
         }
     }

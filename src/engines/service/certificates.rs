@@ -43,17 +43,17 @@ impl Service {
             }
             CertificateSession::Dns { hook, name, value } => {
                 session.accept()?;
-                let set = self.run_dns_hook(&hook, "present", &name, &value);
-                if set.is_ok() && session.send(Frame::End).is_ok() {
+                let hook_result = self.run_dns_hook(&hook, "present", &name, &value);
+                if hook_result.is_ok() && session.send(Frame::End).is_ok() {
                     session.wait_for_cut(MAX_CHALLENGE_TIME);
                 }
                 // Clean up even after a failed hook, which may still have set the record.
                 if let Err(problem) = self.run_dns_hook(&hook, "cleanup", &name, &value)
-                    && set.is_ok()
+                    && hook_result.is_ok()
                 {
                     tracing::warn!(?name, error = ?problem.detail, "a record for ACME stays in DNS");
                 }
-                set
+                hook_result
             }
         }
     }

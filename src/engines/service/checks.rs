@@ -32,27 +32,29 @@ const MAX_SOURCE_BYTES: usize = 4_096;
 
 pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
     match request {
-        EngineRequest::Start(_, given)
-        | EngineRequest::Reconfigure(_, given)
-        | EngineRequest::TestBoot(_, given) => check_definition(given),
+        EngineRequest::Start(_, value)
+        | EngineRequest::Reconfigure(_, value)
+        | EngineRequest::TestBoot(_, value) => check_definition(value),
         EngineRequest::CheckRequirements(needs) => check_definition(&needs.definition),
         EngineRequest::CheckHealth(health_checks) => validate_health_checks(health_checks),
-        EngineRequest::TollFraud(_, given, _) => check_definition(given),
+        EngineRequest::TollFraud(_, value, _) => check_definition(value),
         EngineRequest::TestCall(_, nic, order) => check_nic(nic).and(check_test_call(order)),
-        EngineRequest::Wake(_, given, dead) => check_definition(given).and(check_wake(given, dead)),
+        EngineRequest::Wake(_, value, connections) => {
+            check_definition(value).and(check_wake(value, connections))
+        }
         EngineRequest::Probe(probe) => check_probe(probe),
-        EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
+        EngineRequest::HideResets(value) => check_hidden_resets(value),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
         EngineRequest::Guard(guard) | EngineRequest::ServicesInUse(guard) => {
             ports::check_guard(guard)
         }
-        EngineRequest::Route(wanted) => routing::check(wanted),
+        EngineRequest::Route(value) => routing::check(value),
         EngineRequest::Watch(orders) => check_orders(orders),
         EngineRequest::Alone(AloneRequest::Prepare { changed, .. }) => changed
             .iter()
             .try_for_each(|startable| check_definition(&startable.definition)),
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
-        EngineRequest::SetMac(_, given) => check_mac(*given),
+        EngineRequest::SetMac(_, value) => check_mac(*value),
         EngineRequest::MakeVolume {
             contents: Contents::Image(path),
             ..
@@ -155,8 +157,8 @@ fn check_orders(
     if networks.len() > MAX_PROBED_NETWORKS
         || watched.len().max(sip_targets.len()) > MAX_WATCHED_SERVERS
     {
-        let most = format!("{MAX_PROBED_NETWORKS} networks and {MAX_WATCHED_SERVERS} servers");
-        return Err(invalid(format!("a fence agent watches at most {most}")));
+        let limits = format!("{MAX_PROBED_NETWORKS} networks and {MAX_WATCHED_SERVERS} servers");
+        return Err(invalid(format!("a fence agent watches at most {limits}")));
     }
     match networks
         .iter()
@@ -234,11 +236,11 @@ fn check_hidden_resets(
         seconds,
     }: &HiddenResets,
 ) -> Result<(), Problem> {
-    let most = HiddenResets::MAX;
-    let longest = HiddenResets::MAX_SECONDS;
-    if most < macs.len().max(closing_ports.len()) || longest < *seconds {
+    let max_count = HiddenResets::MAX;
+    let max_seconds = HiddenResets::MAX_SECONDS;
+    if max_count < macs.len().max(closing_ports.len()) || max_seconds < *seconds {
         return Err(invalid(format!(
-            "resets are hidden for at most {most} cards and ports, and {longest} s"
+            "resets are hidden for at most {max_count} cards and ports, and {max_seconds} s"
         )));
     }
     macs.iter().copied().try_for_each(check_mac)
@@ -265,8 +267,8 @@ fn check_name_servers(servers: &[IpAddr]) -> Result<(), Problem> {
         .iter()
         .find(|server| server.is_unspecified() || server.is_multicast())
     {
-        Some(odd) => Err(invalid(format!(
-            "'{odd}' is not a name server's address, such as 10.0.0.53"
+        Some(unusable) => Err(invalid(format!(
+            "'{unusable}' is not a name server's address, such as 10.0.0.53"
         ))),
         None => Ok(()),
     }
@@ -286,21 +288,24 @@ fn check_time_zone(definition: &RunConfig) -> Result<(), Problem> {
 }
 
 fn check_nics(definition: &RunConfig) -> Result<(), Problem> {
-    let most_nics = ServerSpec::MAX_NICS;
-    let most_addresses = ServerSpec::MAX_ADDRESSES;
-    if most_nics < definition.nics().count() || most_addresses < definition.addresses().count() {
+    let max_nics = ServerSpec::MAX_NICS;
+    let max_addresses = ServerSpec::MAX_ADDRESSES;
+    if max_nics < definition.nics().count() || max_addresses < definition.addresses().count() {
         return Err(invalid(format!(
-            "a server has at most {most_nics} cards and {most_addresses} addresses"
+            "a server has at most {max_nics} cards and {max_addresses} addresses"
         )));
     }
-    let follows = |(one, next): (&NicConfig, &NicConfig)| match one.number == next.number {
-        true => (one.mac, &one.bridge) == (next.mac, &next.bridge),
-        false => one.number < next.number && one.bridge.is_some() == next.bridge.is_some(),
-    };
+    let is_in_order =
+        |(previous, next): (&NicConfig, &NicConfig)| match previous.number == next.number {
+            true => (previous.mac, &previous.bridge) == (next.mac, &next.bridge),
+            false => {
+                previous.number < next.number && previous.bridge.is_some() == next.bridge.is_some()
+            }
+        };
     if definition
         .addresses()
         .zip(definition.addresses().skip(1))
-        .all(follows)
+        .all(is_in_order)
     {
         return Ok(());
     }
@@ -322,8 +327,8 @@ fn check_nic(nic: &NicConfig) -> Result<(), Problem> {
     }
     let address = nic.address.addr();
     let gateway = nic.gateway;
-    let is_odd = address.is_unspecified() || address.is_loopback() || address.is_multicast();
-    if is_odd || nic.address.prefix_len() == 0 {
+    let is_special = address.is_unspecified() || address.is_loopback() || address.is_multicast();
+    if is_special || nic.address.prefix_len() == 0 {
         return Err(invalid(format!(
             "'{}' is not a server's address, such as 10.0.0.2/24",
             nic.address
@@ -359,11 +364,11 @@ fn check_grace_period(seconds: u32) -> Result<(), Problem> {
 }
 
 /// Whether `text` starts with a letter or digit, has only letters, digits and characters of
-/// `marks`, and is at most `longest` bytes long.
-fn is_valid_name(text: &str, longest: usize, marks: &str) -> bool {
-    text.len() <= longest
+/// `punctuation`, and is at most `max_bytes` long.
+fn is_valid_name(text: &str, max_bytes: usize, punctuation: &str) -> bool {
+    text.len() <= max_bytes
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text
             .chars()
-            .all(|character| character.is_ascii_alphanumeric() || marks.contains(character))
+            .all(|character| character.is_ascii_alphanumeric() || punctuation.contains(character))
 }

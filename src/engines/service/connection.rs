@@ -36,7 +36,8 @@ pub(super) fn reject_as_overloaded(stream: &UnixStream) {
         ProblemCode::EnginesUnreachable,
         "the engine service has too many orders",
     );
-    let _gone = send(stream, &Reply::Result(Err(problem)));
+    // Fails if the client has gone.
+    let _ = send(stream, &Reply::Result(Err(problem)));
 }
 
 pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
@@ -62,7 +63,8 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
         }
         Err(error) => Err(invalid(format!("{UNKNOWN_REQUEST}: {error}"))),
     };
-    let _gone = send(reader.get_ref(), &Reply::Result(result));
+    // Fails if the client has gone.
+    let _ = send(reader.get_ref(), &Reply::Result(result));
 }
 
 fn serve_stream(
@@ -72,10 +74,10 @@ fn serve_stream(
     transfer: &TransferRequest,
     priority: Priority,
 ) {
-    let is_spare = priority == Priority::Background && side == Side::Target;
+    let is_background_target = priority == Priority::Background && side == Side::Target;
     let options = streams::TransferOptions {
         priority,
-        promised_bytes: if is_spare {
+        promised_bytes: if is_background_target {
             service.promised_bytes(&transfer.to_pool)
         } else {
             0
@@ -101,24 +103,25 @@ fn execute_request(
     priority: Priority,
     stream: &UnixStream,
 ) -> Result<EngineResponse, Problem> {
-    let latest = Arc::new(Mutex::new(None));
-    let reported = Arc::clone(&latest);
+    let latest_progress = Arc::new(Mutex::new(None));
+    let reported = Arc::clone(&latest_progress);
     let context = &CallContext::new(move |progress| *held(&reported) = Some(progress));
-    let (finish, finished) = mpsc::channel();
+    let (result_sender, result_receiver) = mpsc::channel();
     thread::scope(|scope| {
         let work = move || {
             background::run(priority, || {
                 service.execute_request(engine_request, context)
             })
         };
-        let started = thread::Builder::new().spawn_scoped(scope, move || finish.send(work()));
+        let started =
+            thread::Builder::new().spawn_scoped(scope, move || result_sender.send(work()));
         started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
         loop {
-            let waited = finished.recv_timeout(REPORT_INTERVAL);
-            let progress = held(&latest).take();
+            let received = result_receiver.recv_timeout(REPORT_INTERVAL);
+            let progress = held(&latest_progress).take();
             let is_sent =
                 progress.is_none_or(|progress| send(stream, &Reply::Progress(progress)).is_ok());
-            match waited {
+            match received {
                 Ok(result) => return result,
                 Err(RecvTimeoutError::Disconnected) => {
                     return Err(failed("the order's thread failed"));

@@ -48,14 +48,14 @@ impl Service {
             )
         };
         let counters = servers.iter().map(read).collect();
-        let _left_for_the_next_request =
-            spawn_background(self, move |service| service.count_disks(&servers));
+        // If no thread starts, the next request measures the volumes.
+        let _ = spawn_background(self, move |service| service.count_disks(&servers));
         counters
     }
 
     /// Measures the volumes that are due, starting with the least recently measured.
     fn count_disks(&self, servers: &[ServerId]) {
-        let Ok(_counting) = self.disk_counts.0.try_lock() else {
+        let Ok(_guard) = self.disk_counts.0.try_lock() else {
             return;
         };
         let began = Instant::now();
@@ -64,7 +64,7 @@ impl Service {
                 .iter()
                 .map(|server| (self.meters.last_size(*server).map(|(at, _)| at), *server)),
         );
-        due.retain(|(counted, _)| counted.is_none_or(|at| at.elapsed() >= RECOUNT_AFTER));
+        due.retain(|(measured_at, _)| measured_at.is_none_or(|at| at.elapsed() >= RECOUNT_AFTER));
         due.sort();
         for (_, server) in due {
             if began.elapsed() >= LONGEST_ROUND {
@@ -86,14 +86,14 @@ impl Service {
         } else {
             guest.ports(links).ok()
         };
-        let count = |(at, port): (usize, &&Link)| match at {
+        let port_traffic = |(index, port): (usize, &&Link)| match index {
             0 => self
                 .check_traffic
                 .subtract_from(server_dir, port, links, traffic),
             _ => traffic.get(&port.number).copied(),
         };
         let counts: Option<Vec<_>> =
-            ports.and_then(|ports| ports.iter().enumerate().map(count).collect());
+            ports.and_then(|ports| ports.iter().enumerate().map(port_traffic).collect());
         let sum = |bytes: fn(&Traffic) -> u64| {
             counts
                 .as_ref()?

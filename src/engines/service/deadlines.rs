@@ -86,10 +86,10 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
         .and_then(|_| saved_classifier(directory));
     let mut classifier = shared.map_or_else(|| Classifier::load(1), Ok)?;
     // A classifier that the service has attached meanwhile has the newer deadline.
-    let attached = classifier
+    let attach_result = classifier
         .set_first(port, &deadline)
         .and_then(|()| classifier.attach(port, Existing::Keep));
-    attached.failed_to("give the port the deadline of its lease")?;
+    attach_result.failed_to("give the port the deadline of its lease")?;
     // The service may have released the lease before the classifier was there.
     if leases::saved_deadline(directory, server_id)?.is_none() {
         deadline::detach(port).failed_to("remove the deadline of a port")?;
@@ -110,7 +110,8 @@ impl Deadlines {
     pub(super) fn new(server_dirs: &ServerDirs, leases: &Arc<Leases>) -> Result<Self, Problem> {
         let mut without_script = server_dirs.all();
         for server_dir in &without_script {
-            let _retried_with_the_filters = PortFiles(&server_dir.folder).update_script();
+            // After a failure, the repair of the filters tries again.
+            let _ = PortFiles(&server_dir.folder).update_script();
         }
         without_script.retain(runs_without_script);
         Ok(Self {
@@ -166,12 +167,12 @@ impl Deadlines {
             return false;
         }
         // A new service attaches nothing before the first grant.
-        let known = state
+        let attached_port = state
             .attached
             .iter()
             .find(|(_, server_id)| **server_id == server)
             .map(|(port, _)| vec![*port]);
-        let ports = known.unwrap_or_else(|| classifier.fenced_ports());
+        let ports = attached_port.unwrap_or_else(|| classifier.fenced_ports());
         ports
             .into_iter()
             .filter_map(|port| classifier.fenced_port(port))
@@ -198,21 +199,24 @@ impl Deadlines {
         attached.retain(|port, server| {
             wanted
                 .get(server)
-                .is_none_or(|end| classifier.set(*port, end).is_ok())
+                .is_none_or(|deadline| classifier.set(*port, deadline).is_ok())
         });
         // Read the known ports first, so that one which `port-up` adds meanwhile is not mistaken
         // for one that has gone.
-        let known = classifier.ports();
+        let known_ports = classifier.ports();
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        let present: BTreeSet<_> = links.iter().map(|link| link.number).collect();
+        let present_ports: BTreeSet<_> = links.iter().map(|link| link.number).collect();
         let is_done = |port: &u32, server: &mut ServerId| {
-            !present.contains(port)
+            !present_ports.contains(port)
                 || (!wanted.contains_key(server) && deadline::detach(*port).is_ok())
         };
         for (port, _) in attached.extract_if(.., is_done) {
             classifier.forget(port);
         }
-        for port in known.into_iter().filter(|port| !present.contains(port)) {
+        for port in known_ports
+            .into_iter()
+            .filter(|port| !present_ports.contains(port))
+        {
             classifier.forget(port);
         }
         classifier.keep_fenced(|server| {
@@ -221,13 +225,13 @@ impl Deadlines {
                 .is_some_and(|deadline| deadline.fenced_server.is_some())
         });
         let mut outcome = Ok(());
-        for (server, end) in wanted {
+        for (server, deadline) in wanted {
             for port in ports_of(&self.server_dirs.of(server), &links) {
                 if attached.contains_key(&port.number) {
                     continue;
                 }
-                let set = classifier.set(port.number, &end);
-                match set.and_then(|()| classifier.attach(port.number, Existing::Replace)) {
+                let set_result = classifier.set(port.number, &deadline);
+                match set_result.and_then(|()| classifier.attach(port.number, Existing::Replace)) {
                     Ok(()) => drop(attached.insert(port.number, server)),
                     Err(error) => {
                         classifier.forget(port.number);
@@ -246,8 +250,11 @@ impl Deadlines {
         let expired = wanted
             .iter()
             .filter(|(_, deadline)| deadline.end <= since_boot());
-        let found = expired.flat_map(|(server, _)| ports_of(&self.server_dirs.of(*server), &links));
-        found.filter(|port| port.is_up).try_for_each(ports::unplug)
+        let expired_ports =
+            expired.flat_map(|(server, _)| ports_of(&self.server_dirs.of(*server), &links));
+        expired_ports
+            .filter(|port| port.is_up)
+            .try_for_each(ports::unplug)
     }
 
     /// Makes `port-up` give a server's new ports their deadline, if its lease has one.
@@ -268,9 +275,9 @@ impl Deadlines {
             format!("\n{}\n", server_dir.server).into_bytes(),
         ]
         .concat();
-        let written = records::provide(&path, &text);
+        let write_result = records::provide(&path, &text);
         // The server may have been wiped meanwhile.
-        written.or_else(|problem| {
+        write_result.or_else(|problem| {
             if server_dir.folder.exists() {
                 Err(problem)
             } else {
@@ -352,9 +359,9 @@ fn fail_closed(server: ServerId, port: &Link, error: &std::io::Error) -> Result<
 }
 
 fn ports_of<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
-    let noted = PortFiles(&server_dir.folder).ports(links);
-    if !noted.is_empty() {
-        return noted;
+    let recorded = PortFiles(&server_dir.folder).ports(links);
+    if !recorded.is_empty() {
+        return recorded;
     }
     // Ask the engine, since earlier versions did not record the ports.
     guest(server_dir)

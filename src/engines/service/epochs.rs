@@ -105,18 +105,18 @@ impl Epochs {
         pool: Option<&str>,
         second: Option<String>,
     ) -> Result<(), Problem> {
-        let note = |record: &mut Record| {
+        let edit = |record: &mut Record| {
             record.volume = pool.map(|pool| (pool.to_owned(), epoch_token.epoch));
             record.second = second;
             Ok(())
         };
-        self.change(epoch_token, note).map(drop)
+        self.change(epoch_token, edit).map(drop)
     }
 
     /// Records that a server uses its volume in this pool, if it had no volume on record or this
     /// was its second volume.
     pub(super) fn record_use(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
-        let note = |record: &mut Record| {
+        let edit = |record: &mut Record| {
             if record.volume.is_none() || record.second.as_deref() == Some(pool) {
                 record.second = record
                     .volume
@@ -125,7 +125,7 @@ impl Epochs {
             }
             record.refuse_if_wiped(epoch_token)
         };
-        self.change(epoch_token, note).map(drop)
+        self.change(epoch_token, edit).map(drop)
     }
 
     /// Records a volume of an unknown epoch, which no task may mistake for one that it has made.
@@ -134,11 +134,11 @@ impl Epochs {
         epoch_token: EpochToken,
         pool: String,
     ) -> Result<(), Problem> {
-        let note = |record: &mut Record| {
+        let edit = |record: &mut Record| {
             record.volume.get_or_insert((pool, Epoch::default()));
             Ok(())
         };
-        self.change(epoch_token, note).map(drop)
+        self.change(epoch_token, edit).map(drop)
     }
 
     /// Checks the epoch before a move within this host drops its second volume, and refuses late
@@ -149,15 +149,15 @@ impl Epochs {
     }
 
     pub(super) fn record_drop(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
-        let note = |record: &mut Record| {
-            let kept = record.second.take().filter(|second| second != pool);
-            record.volume = kept
-                .map(|kept| (kept, epoch_token.epoch))
+        let edit = |record: &mut Record| {
+            let kept_pool = record.second.take().filter(|second| second != pool);
+            record.volume = kept_pool
+                .map(|kept_pool| (kept_pool, epoch_token.epoch))
                 .or(record.volume.take());
             record.dropped = Some(epoch_token.epoch);
             Ok(())
         };
-        self.change(self.after(epoch_token)?, note).map(drop)
+        self.change(self.after(epoch_token)?, edit).map(drop)
     }
 
     /// The epoch token of a server once the task with this token has ended.
@@ -184,10 +184,11 @@ impl Epochs {
         let before: Record = records::read(&path)?.unwrap_or_default();
         if epoch_token.epoch < before.epoch {
             let server = epoch_token.server;
-            let given = epoch_token.epoch;
-            let seen = before.epoch;
-            let detail =
-                format!("this host is no longer owner of {server} (epoch {given} < {seen})");
+            let request_epoch = epoch_token.epoch;
+            let recorded_epoch = before.epoch;
+            let detail = format!(
+                "this host is no longer owner of {server} (epoch {request_epoch} < {recorded_epoch})"
+            );
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         let is_wiped = before.is_wiped && epoch_token.epoch == before.epoch;

@@ -93,7 +93,8 @@ impl Service {
 
 /// Sends the user a message from the service, on the stream that carries the command's errors.
 fn send_message(session: &Session, exec: &Exec, text: &str) {
-    let _gone = session.send(match exec.terminal {
+    // Fails if the client has gone.
+    let _ = session.send(match exec.terminal {
         Some(_) => Frame::Data(format!("palisade: {text}\r\n").into()),
         None => Frame::Errors(format!("palisade: {text}\n").into()),
     });
@@ -105,12 +106,12 @@ fn run_with_pipes(
     session: &Session,
 ) -> Result<CommandExit, Problem> {
     let pipe = || attach::pipe(invocation).failed_to("make a pipe");
-    let (its_input, input) = pipe()?;
-    let (output, its_output) = pipe()?;
-    let (errors, its_errors) = pipe()?;
+    let (command_input, input) = pipe()?;
+    let (output, command_output) = pipe()?;
+    let (errors, command_errors) = pipe()?;
     let command = container.attach(
         invocation,
-        Streams::Pipes([its_input, its_output, its_errors]),
+        Streams::Pipes([command_input, command_output, command_errors]),
     )?;
     let outputs = [output.into(), errors.into()];
     let is_over = AtomicBool::new(false);

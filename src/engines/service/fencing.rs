@@ -136,14 +136,14 @@ impl Service {
     pub(super) fn keep_fence_agent(self: &Arc<Self>) {
         loop {
             thread::sleep(POLL_INTERVAL);
-            let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else {
+            let Some((mut orders, received_at)) = held(&self.fence_agent.orders).clone() else {
                 continue;
             };
             // Only a host that follows the log knows whether a takeover is still in progress.
             orders
                 .watched
                 .retain(|watched| watched.mode == WatchMode::Replace);
-            if at + REPEAT_AFTER <= since_boot()
+            if received_at + REPEAT_AFTER <= since_boot()
                 && self.deadlines.has_fenced_ports()
                 && let Err(problem) = self.instruct(orders.clone())
             {
@@ -151,7 +151,8 @@ impl Service {
             }
             let text = boot_id()
                 .and_then(|boot| serde_json::to_vec(&(boot, orders)).failed_to("note the orders"));
-            let _saved_later = text
+            // After a failure, the next pass saves the orders.
+            let _ = text
                 .and_then(|text| records::provide(&self.server_dirs.directory.join(FILE), &text));
         }
     }

@@ -64,10 +64,15 @@ impl Service {
         download::send(&files, file, session)?;
         // A wipe or a rollback during a download removes files, which leaves the download
         // incomplete.
-        let root = |files: &GuestFiles| files.find(Path::new("/")).ok().map(|root| root.identity());
+        let root_identity = |files: &GuestFiles| {
+            files
+                .find(Path::new("/"))
+                .ok()
+                .map(|root_identity| root_identity.identity())
+        };
         if self
             .guest_files(&server_dir)
-            .is_ok_and(|now| root(&now) == root(&files))
+            .is_ok_and(|current_files| root_identity(&current_files) == root_identity(&files))
         {
             return Ok(());
         }

@@ -130,13 +130,13 @@ impl Filters {
         };
         let apply = |settings| self.apply(&held(&self.state).isolation, server_dir, settings);
         apply(old.clone().with_mac(mac, false))?;
-        let changed = guest.set_mac(mac);
-        let applied = apply(if changed.is_ok() {
+        let change_result = guest.set_mac(mac);
+        let applied = apply(if change_result.is_ok() {
             old.with_mac(mac, true)
         } else {
             old
         });
-        changed.and(applied)
+        change_result.and(applied)
     }
 
     /// Exempts INVITEs to these URIs from a server's blocked destinations for one minute.
@@ -207,29 +207,34 @@ impl Filters {
         if guest(&server_dir).is_none() || files.is_unguarded() {
             return Ok(None);
         }
-        let found = visits::read(&self.table, &server_dir.folder, &settings)
+        let port_visits = visits::read(&self.table, &server_dir.folder, &settings)
             .failed_to("read a server's visitors")?;
         let phones = Access::of(&held(&self.state).isolation, server, &settings)
             .phones
             .to_vec();
-        Ok(found.map(|found| PortVisits { phones, ..found }))
+        Ok(port_visits.map(|port_visits| PortVisits {
+            phones,
+            ..port_visits
+        }))
     }
 
     /// Restores rules that another program has removed, and removes those of ports that have gone.
     pub(super) fn watch(&self) {
-        let mut seen = None::<Kernel>;
-        let mut repaired = Instant::now();
+        let mut last_state = None::<Kernel>;
+        let mut repaired_at = Instant::now();
         loop {
-            let now = Kernel::read(&self.table).ok();
-            let has_changed = now
-                .as_ref()
-                .is_some_and(|now| seen.as_ref().is_none_or(|seen| !now.is_like(seen)));
-            if has_changed || repaired.elapsed() >= REPAIR_INTERVAL {
+            let current_state = Kernel::read(&self.table).ok();
+            let has_changed = current_state.as_ref().is_some_and(|current_state| {
+                last_state
+                    .as_ref()
+                    .is_none_or(|last_state| !current_state.is_like(last_state))
+            });
+            if has_changed || repaired_at.elapsed() >= REPAIR_INTERVAL {
                 if let Err(problem) = self.repair(&held(&self.state)) {
                     tracing::warn!("cannot restore the filters of the ports: {problem}");
                 }
-                seen = now;
-                repaired = Instant::now();
+                last_state = current_state;
+                repaired_at = Instant::now();
             }
             thread::sleep(WATCH_INTERVAL);
         }
@@ -239,25 +244,25 @@ impl Filters {
     pub(super) fn remove(&self) -> Result<(), Problem> {
         // A failure is ignored: the table's entries expire soon, and a host without `nft` has no
         // such table.
-        let _stays = resets::remove();
+        let _ = resets::remove();
         // A kernel whose chains cannot be listed has no nftables, and so nothing to remove.
         Kernel::read(&self.table).map_or(Ok(()), |kernel| kernel.remove_all())
     }
 
     fn repair(&self, state: &State) -> Result<(), Problem> {
         let mut servers = Vec::new();
-        let mut ended = Vec::new();
-        let mut wanted = BTreeSet::new();
+        let mut ended_servers = Vec::new();
+        let mut wanted_nics = BTreeSet::new();
         let mut outcome = Ok(());
         for server_dir in self.server_dirs.all() {
             let Some(settings) = PortFiles(&server_dir.folder).settings() else {
                 continue;
             };
             if !state.starting.contains(&server_dir.server) && guest(&server_dir).is_none() {
-                ended.push(server_dir);
+                ended_servers.push(server_dir);
                 continue;
             }
-            wanted.extend(
+            wanted_nics.extend(
                 settings
                     .nics
                     .iter()
@@ -276,8 +281,10 @@ impl Filters {
             }
         }
         let kernel = Kernel::read(&self.table)?;
-        kernel.remove_others(&wanted)?;
-        let all_files = ended.iter().map(|server_dir| PortFiles(&server_dir.folder));
+        kernel.remove_others(&wanted_nics)?;
+        let all_files = ended_servers
+            .iter()
+            .map(|server_dir| PortFiles(&server_dir.folder));
         all_files
             .filter(|files| files.ports(&kernel.links).is_empty())
             .try_for_each(PortFiles::remove)

@@ -53,12 +53,13 @@ impl Floods {
 
     /// Waits briefly, and returns the servers that have filled a log file.
     fn next(&self) -> Vec<ServerId> {
-        let _ready_or_late = poll(
+        // The events are read below, whatever has ended the wait.
+        let _ = poll(
             &mut [PollFd::new(&self.renames, PollFlags::IN)],
             Some(&CHECK_INTERVAL),
         );
         let mut buffer = [MaybeUninit::uninit(); 4_096];
-        let mut filled = Vec::new();
+        let mut flooding_servers = Vec::new();
         let mut events = inotify::Reader::new(&self.renames, &mut buffer);
         while let Ok(event) = events.next() {
             let mut watched = held(&self.watched);
@@ -68,13 +69,13 @@ impl Floods {
                 .file_name()
                 .is_some_and(|name| name.to_bytes() == console::OLDER_FILE.as_bytes())
             {
-                filled.extend(watched.get(&event.wd()));
+                flooding_servers.extend(watched.get(&event.wd()));
             }
             if events.is_buffer_empty() {
                 break;
             }
         }
-        filled
+        flooding_servers
     }
 }
 
@@ -85,14 +86,16 @@ impl Service {
             // Lift any throttle, since an earlier service may have exited during a flood.
             lxc::slow_down_monitor(&server_dir, false);
         }
-        let mut slowed = BTreeMap::new();
+        let mut throttled = BTreeMap::new();
         loop {
             for server in self.floods.next() {
-                if slowed.insert(server, Instant::now()).is_none() {
+                if throttled.insert(server, Instant::now()).is_none() {
                     lxc::slow_down_monitor(&self.server_dirs.of(server), true);
                 }
             }
-            for (server, _) in slowed.extract_if(.., |_, last| last.elapsed() >= CALM_AFTER) {
+            for (server, _) in
+                throttled.extract_if(.., |_, flooded_at| flooded_at.elapsed() >= CALM_AFTER)
+            {
                 lxc::slow_down_monitor(&self.server_dirs.of(server), false);
             }
         }

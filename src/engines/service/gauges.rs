@@ -53,12 +53,12 @@ impl Service {
             .filter(|last| last.run == run.id)
             .map(|last| last.gauges);
         let gauges = last.unwrap_or_default();
-        let ended = self
+        let lease_ended = self
             .require_lease(server)
             .err()
             .map(|_| Connection::LeaseEnded);
         Gauges {
-            connection: ended.or(gauges.connection),
+            connection: lease_ended.or(gauges.connection),
             snapshot: self.pending_undos.of(server),
             ..gauges
         }
@@ -79,30 +79,32 @@ impl Service {
             for (server, run) in runs {
                 let server_dir = self.server_dirs.of(server);
                 let repairer = repairers.entry((server, run.id)).or_default();
-                let found = links
+                let current_connection = links
                     .as_ref()
                     .and_then(|links| connection(self, &server_dir, &run, links, repairer));
                 let processes =
                     (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
                 let last = held(&self.readings.0).get(&server).map(|last| last.printed);
-                let printed = console::length(&server_dir.folder);
-                let is_in_emergency =
-                    (last != Some(printed)).then(|| console::is_in_emergency(&server_dir.folder));
+                let output_length = console::length(&server_dir.folder);
+                let is_in_emergency = (last != Some(output_length))
+                    .then(|| console::is_in_emergency(&server_dir.folder));
                 let lacks_port_rules = PortFiles(&server_dir.folder).is_unguarded();
                 let mut readings = held(&self.readings.0);
                 let reading = readings.entry(server).or_default();
-                if found == Some(Connection::Connected) || found == reading.found {
-                    reading.gauges.connection = found;
+                if current_connection == Some(Connection::Connected)
+                    || current_connection == reading.found
+                {
+                    reading.gauges.connection = current_connection;
                 }
                 reading.run = run.id;
-                reading.found = found;
+                reading.found = current_connection;
                 reading.gauges.processes = processes.flatten();
                 reading.gauges.is_in_emergency = is_in_emergency
                     .flatten()
                     .or(reading.gauges.is_in_emergency)
                     .or(Some(false));
                 reading.gauges.lacks_port_rules = Some(lacks_port_rules);
-                reading.printed = printed;
+                reading.printed = output_length;
             }
             thread::sleep(MEASURE_INTERVAL);
         }
@@ -131,10 +133,15 @@ fn connection(
     if run.engine != EngineKind::Lxc || nics.is_empty() {
         return Some(Connection::Connected);
     }
-    let given = Vec::from_iter(nics.iter().flat_map(|nic| nic.addresses.iter().copied()));
-    let losses = Losses::of(run.id, &given, &NicNames::read(&server_dir.folder))?;
+    let assigned_addresses =
+        Vec::from_iter(nics.iter().flat_map(|nic| nic.addresses.iter().copied()));
+    let losses = Losses::of(
+        run.id,
+        &assigned_addresses,
+        &NicNames::read(&server_dir.folder),
+    )?;
     // A guest that has IPv4 counts as connected even without its IPv6.
-    let is_whole = nics.iter().all(|nic| {
+    let has_all_addresses = nics.iter().all(|nic| {
         let has_v4 = nic.addresses.iter().any(|network| network.addr().is_ipv4());
         let mut needed = nic
             .addresses
@@ -148,7 +155,7 @@ fn connection(
     {
         network_losses::restore(server_dir, guest.as_ref());
     }
-    Some(if is_whole || !repairer.has_tried() {
+    Some(if has_all_addresses || !repairer.has_tried() {
         Connection::Connected
     } else {
         Connection::AddressMissing

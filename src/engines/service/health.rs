@@ -45,7 +45,8 @@ fn bridges_of(definition: &RunConfig) -> Vec<String> {
 /// recording its bridge. The server is then treated like one that an earlier version started.
 pub(super) fn recover(server_dir: &ServerDir) {
     if recorded_bridges(server_dir).is_some_and(|names| names.is_empty()) {
-        let _stays_unwatched = fs::remove_file(server_dir.folder.join(BRIDGES_FILE));
+        // If this fails, the server's bridges stay unwatched.
+        let _ = fs::remove_file(server_dir.folder.join(BRIDGES_FILE));
     }
 }
 
@@ -70,25 +71,25 @@ fn running_state_with_links(
     links: Option<&[Link]>,
 ) -> Running {
     // The list of links may predate a start that has just finished, so confirm with a fresh list.
-    let is_cut = links.is_some_and(|links| is_unplugged(server_dir, guest, links))
+    let is_off_network = links.is_some_and(|links| is_unplugged(server_dir, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(server_dir, guest, &links));
     let lacks_filter = PortFiles(&server_dir.folder).needs_repair();
     let state = guest.state();
     Running {
         server: server_dir.server,
         mac: state.mac,
-        is_impaired: is_cut || lacks_filter || state.pause.is_some() || state.is_outdated,
+        is_impaired: is_off_network || lacks_filter || state.pause.is_some() || state.is_outdated,
     }
 }
 
 pub(super) fn is_unplugged(server_dir: &ServerDir, guest: &dyn Guest, links: &[Link]) -> bool {
     match (recorded_bridges(server_dir), guest.ports(links)) {
-        (Some(bridges), Ok(found)) if found.len() < bridges.len() => true,
-        (Some(bridges), Ok(found)) => found
+        (Some(bridges), Ok(guest_ports)) if guest_ports.len() < bridges.len() => true,
+        (Some(bridges), Ok(guest_ports)) => guest_ports
             .iter()
             .zip(&bridges)
             .any(|(port, bridge)| !ports::is_plugged(links, port, Some(bridge))),
-        (None, Ok(found)) => found
+        (None, Ok(guest_ports)) => guest_ports
             .iter()
             .any(|port| !ports::is_plugged(links, port, None)),
         // The server is shutting down.
@@ -100,7 +101,7 @@ impl Service {
     /// The state of all running servers. Machines are queried in parallel, so those that hang delay
     /// the list by one timeout at most.
     pub(super) fn observe(&self) -> Vec<Running> {
-        let found = |server_dir: ServerDir| {
+        let find_guest = |server_dir: ServerDir| {
             let guest = guest(&server_dir)?;
             if is_test_boot(&server_dir) {
                 return None;
@@ -111,7 +112,7 @@ impl Service {
             .server_dirs
             .all()
             .into_iter()
-            .filter_map(found)
+            .filter_map(find_guest)
             .collect();
         let links = if guests.is_empty() {
             None
@@ -151,12 +152,12 @@ impl Service {
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
-        let plugged = self
+        let plug_result = self
             .apply_changes(server_dir, guest, definition)
             .and_then(|()| plug_in(server_dir, guest, definition));
         self.update_files(server_dir, definition);
         self.resume(guest, &definition.pool)
-            .and(plugged)
+            .and(plug_result)
             .and(self.nat.apply(definition))
     }
 
@@ -176,7 +177,8 @@ impl Service {
         }
         restore_mac(server_dir, guest)?;
         bridges::ensure_all(definition.addresses())?;
-        let _reported_to_the_host = self.router.follow();
+        // The router reports a failure to the host.
+        let _ = self.router.follow();
         guest.reconfigure(definition)?;
         tracing::info!("vps" = %server_dir.server, "gave a running server its addresses and options");
         record_bridges(server_dir, Some(definition))?;
@@ -231,8 +233,10 @@ fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem>
     let state = guest.state();
     let settings = PortFiles(&server_dir.folder).settings();
     match settings.and_then(|settings| Some(settings.nics.first()?.mac)) {
-        Some(given) if state.is_outdated && state.mac.is_some_and(|mac| mac != given) => {
-            guest.set_mac(given)
+        Some(assigned_mac)
+            if state.is_outdated && state.mac.is_some_and(|mac| mac != assigned_mac) =>
+        {
+            guest.set_mac(assigned_mac)
         }
         Some(_) | None => Ok(()),
     }
@@ -246,25 +250,25 @@ fn plug_in(
     definition: &RunConfig,
 ) -> Result<(), Problem> {
     let links = || netlink::links().failed_to("list the host's interfaces");
-    let before = links()?;
-    if !is_unplugged(server_dir, guest, &before) {
+    let initial_links = links()?;
+    if !is_unplugged(server_dir, guest, &initial_links) {
         return Ok(());
     }
-    let noted = recorded_bridges(server_dir);
-    let found = guest.ports(&before)?;
-    let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
+    let recorded = recorded_bridges(server_dir);
+    let guest_ports = guest.ports(&initial_links)?;
+    let wanted_bridges = recorded.clone().unwrap_or_else(|| bridges_of(definition));
     let files = PortFiles(&server_dir.folder);
     let nics = files
         .settings()
         .map(|settings| settings.nics)
         .unwrap_or_default();
-    if found.len() != wanted.len() || nics.len() < found.len() {
+    if guest_ports.len() != wanted_bridges.len() || nics.len() < guest_ports.len() {
         return Err(failed(
             "the server has lost its network interface; stop it and start it again",
         ));
     }
-    for ((port, bridge), nic) in found.into_iter().zip(&wanted).zip(nics) {
-        if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
+    for ((port, bridge), nic) in guest_ports.into_iter().zip(&wanted_bridges).zip(nics) {
+        if recorded.is_none() || !ports::is_plugged(&initial_links, port, Some(bridge)) {
             bridges::ensure_all(
                 definition
                     .addresses()
@@ -274,5 +278,5 @@ fn plug_in(
             tracing::info!("vps" = %server_dir.server, %bridge, "plugged a server in again");
         }
     }
-    noted.map_or_else(|| record_bridges(server_dir, Some(definition)), |_| Ok(()))
+    recorded.map_or_else(|| record_bridges(server_dir, Some(definition)), |_| Ok(()))
 }

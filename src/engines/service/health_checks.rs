@@ -69,8 +69,8 @@ impl Service {
                 .iter()
                 .map(|health_check| (health_check.server, HealthCheckResult::Unknown)),
         );
-        let (sender, received) = mpsc::channel();
-        let mut by_sip = Vec::new();
+        let (sender, receiver) = mpsc::channel();
+        let mut sip_targets = Vec::new();
         let mut nics = BTreeMap::new();
         for (number, HealthCheck { server, probe }) in health_checks.into_iter().enumerate() {
             let Some(run) = runs.get(&server) else {
@@ -91,10 +91,10 @@ impl Service {
                 ) if nic.bridge.is_some() => {
                     nics.insert(number, nic.clone());
                     let target = self.target_or_ask_later(server, run, nic, port, number, sender);
-                    by_sip.extend(target.map(|target| (number, target)));
+                    sip_targets.extend(target.map(|target| (number, target)));
                 }
                 (EngineKind::Lxc, HealthProbe::Sip { nic, port }) => {
-                    by_sip.push((number, target_without_port(&run.pidfd, nic.as_ref(), port)));
+                    sip_targets.push((number, target_without_port(&run.pidfd, nic.as_ref(), port)));
                 }
                 (EngineKind::Lxc, HealthProbe::Command(line)) => {
                     self.ask_by_command(server, run, line, number, sender)
@@ -108,9 +108,10 @@ impl Service {
                 (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
             }
         }
-        let _stay_unknown = spawn_background(self, move |_| ask_by_sip(by_sip, &sender));
+        // If no thread starts, the results stay unknown.
+        let _ = spawn_background(self, move |_| ask_by_sip(sip_targets, &sender));
         while let Ok((number, Answer { reply, software })) =
-            received.recv_timeout(deadline.saturating_duration_since(Instant::now()))
+            receiver.recv_timeout(deadline.saturating_duration_since(Instant::now()))
         {
             if let Some((server, result)) = replies.get_mut(number) {
                 *result = reply;
@@ -151,7 +152,8 @@ impl Service {
             return link.target(&run.pidfd, &nic, port);
         }
         let process = Arc::clone(&run.pidfd);
-        let _stays_unknown = spawn_background(self, move |service| {
+        // If no thread starts, the result stays unknown.
+        let _ = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
             thread::scope(|scope| {
                 let _is_asked_from_nearby =
@@ -177,12 +179,14 @@ impl Service {
         replies: Replies,
     ) {
         let route = route_inside(&run.pidfd, Some(&nic));
-        let _stays_unknown = spawn_background(self, move |service| {
+        // If no thread starts, the result stays unknown.
+        let _ = spawn_background(self, move |service| {
             let name = NicNames::read(&service.server_dirs.of(server).folder).name_of(nic.number);
             let reply = route
                 .enter(|| resolve_gateway(&nic, &name))
                 .unwrap_or(HealthCheckResult::Unknown);
-            let _too_late = replies.send((number, reply.into()));
+            // Fails if the request has stopped waiting.
+            let _ = replies.send((number, reply.into()));
         });
     }
 
@@ -195,7 +199,8 @@ impl Service {
         number: usize,
         replies: Replies,
     ) {
-        let _stays_unknown = spawn_background(self, move |service| {
+        // If no thread starts, the result stays unknown.
+        let _ = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
             // A machine gets a new MAC address only at its next start.
             let mac = guest(&server_dir)
@@ -205,8 +210,8 @@ impl Service {
             let reply = wake::as_guest(&port, &nic, mac, || {
                 Ok(resolve_gateway(&nic, wake::STAND_IN_NIC))
             });
-            let _too_late =
-                replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
+            // Fails if the request has stopped waiting.
+            let _ = replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
         });
     }
 
@@ -235,7 +240,7 @@ impl Service {
                     Err(_)
                         if guest
                             .main_process()
-                            .is_none_or(|now| now.identity != main.identity) =>
+                            .is_none_or(|current| current.identity != main.identity) =>
                     {
                         None
                     }
@@ -282,7 +287,8 @@ impl Service {
         // Start no command if the container is frozen, or if the previous command has survived
         // being killed.
         if run.pause.is_some() || running.contains(&server) {
-            let _too_late = replies.send((number, HealthCheckResult::Silent.into()));
+            // Fails if the request has stopped waiting.
+            let _ = replies.send((number, HealthCheckResult::Silent.into()));
             return;
         }
         let work = move |service: &Arc<Self>| {
@@ -294,7 +300,8 @@ impl Service {
                 held(&service.checks.0).remove(&server);
             }
             // Send the reply first, since killing the command can take seconds.
-            let _too_late = replies.send((number, reply.into()));
+            // Fails if the request has stopped waiting.
+            let _ = replies.send((number, reply.into()));
             drop(replies);
             if let Some(command) = overdue {
                 drop(command);
@@ -311,10 +318,11 @@ impl Service {
 /// left in another network namespace, and must not be reused.
 fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
-    let found = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
-    let _too_late = numbers
+    let answers = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
+    // Fails if the request has stopped waiting.
+    let _ = numbers
         .into_iter()
-        .zip(found)
+        .zip(answers)
         .try_for_each(|reply| replies.send(reply));
 }
 
@@ -344,14 +352,17 @@ pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> S
 /// Whether a container has tried and failed to resolve the MAC address of a NIC's gateway.
 pub(super) fn misses_gateway(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
     let unanswered = route_inside(process, Some(nic)).enter(netlink::unanswered_neighbours);
-    unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&nic.gateway)))
+    unanswered.is_ok_and(|listed| listed.is_ok_and(|addresses| addresses.contains(&nic.gateway)))
 }
 
 /// Whether the calling thread's namespace knows the MAC address of a NIC's gateway, or learns it.
 fn resolve_gateway(nic: &NicConfig, interface: &str) -> HealthCheckResult {
     let is_known = || {
-        netlink::neighbours()
-            .is_ok_and(|all| all.iter().any(|(address, _)| *address == nic.gateway))
+        netlink::neighbours().is_ok_and(|neighbours| {
+            neighbours
+                .iter()
+                .any(|(address, _)| *address == nic.gateway)
+        })
     };
     let resolve = format!(
         "neighbour replace {} dev {interface} nud none use",
@@ -393,11 +404,11 @@ fn start_command(server_dir: &ServerDir, line: String) -> Result<Attached, Probl
 
 /// Returns the reply, and the command if it still runs. Dropping the command kills it.
 fn await_command(command: Attached) -> (HealthCheckResult, Option<Attached>) {
-    let mut end = [PollFd::from_borrowed_fd(
+    let mut exit_poll = [PollFd::from_borrowed_fd(
         command.exit_descriptor(),
         PollFlags::IN,
     )];
-    if retry_on_intr(|| poll(&mut end, Some(&COMMAND_TIMEOUT))) != Ok(1) {
+    if retry_on_intr(|| poll(&mut exit_poll, Some(&COMMAND_TIMEOUT))) != Ok(1) {
         // A busy host may not even have started the command.
         let has_started = command.command_exit_descriptor().is_some();
         return (

@@ -83,12 +83,12 @@ impl Service {
             .failed_to("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
         let before = self.run_hook(server_dir, container, HOOK, &["before".to_owned()], context);
-        let taken = before
+        let snapshot_result = before
             .as_ref()
             .map_err(Problem::clone)
             .and_then(|_| take_snapshot());
         let after = self.run_due_hook(server_dir);
-        taken.and(after)
+        snapshot_result.and(after)
     }
 
     /// Runs the hook with `after`, if a run with `before` was started. This cannot be cancelled.
@@ -105,14 +105,14 @@ impl Service {
                 &CallContext::default(),
             )
         };
-        let ended = container_with_hook(server_dir).map(run).transpose();
+        let hook_result = container_with_hook(server_dir).map(run).transpose();
         let marker = server_dir.folder.join(HOOK_STARTED_MARKER);
-        let noted = if ended.is_ok() {
+        let marker_result = if hook_result.is_ok() {
             records::remove(&marker)
         } else {
             fs::write(marker, "failed")
         };
-        ended.and(noted.failed_to("record the end of the snapshot hook"))
+        hook_result.and(marker_result.failed_to("record the end of the snapshot hook"))
     }
 
     pub(super) fn run_hook(
@@ -123,13 +123,13 @@ impl Service {
         arguments: &[String],
         context: &CallContext,
     ) -> Result<HookOutput, Problem> {
-        let seconds = records::read(&self.server_dirs.directory.join(LIMIT_FILE))?
+        let limit_seconds = records::read(&self.server_dirs.directory.join(LIMIT_FILE))?
             .unwrap_or(DEFAULT_LIMIT_SECONDS);
         let exec = Exec {
             command: [&[path.to_owned()], arguments].concat(),
             ..Exec::default()
         };
-        let called = format!("{path} {}", arguments.first().map_or("", String::as_str));
+        let command_line = format!("{path} {}", arguments.first().map_or("", String::as_str));
         let invocation = Invocation::new(
             &exec,
             &Launch::read(&server_dir.folder)?,
@@ -140,8 +140,8 @@ impl Service {
         let start = Instant::now();
         let failure = |what: String, output: &HookOutput| {
             failed(format!(
-                "the {name} `{called}` {what}{}",
-                output.keep(server_dir, &called)
+                "the {name} `{command_line}` {what}{}",
+                output.keep(server_dir, &command_line)
             ))
         };
         // An early return drops `hook`, which kills its processes.
@@ -154,7 +154,8 @@ impl Service {
             if is_open {
                 entries.push(PollFd::new(&output.pipe, PollFlags::IN));
             }
-            let _ready_or_late = poll(&mut entries, Some(&CHECK_INTERVAL));
+            // The checks below run, whatever has ended the wait.
+            let _ = poll(&mut entries, Some(&CHECK_INTERVAL));
             let has_ended = entries
                 .first()
                 .is_some_and(|entry| !entry.revents().is_empty());
@@ -163,9 +164,9 @@ impl Service {
                 break;
             }
             context.check()?;
-            if start.elapsed() >= Duration::from_secs(seconds.into()) {
+            if start.elapsed() >= Duration::from_secs(limit_seconds.into()) {
                 return Err(failure(
-                    format!("did not end within {seconds} s, and was killed"),
+                    format!("did not end within {limit_seconds} s, and was killed"),
                     &output,
                 ));
             }
@@ -225,10 +226,10 @@ impl HookOutput {
     /// Appends the hook's output to its server's console log, and returns a phrase for the error
     /// message that says so. The output may contain passwords, so only users who may enter the
     /// server can read it.
-    fn keep(&self, server_dir: &ServerDir, called: &str) -> &'static str {
+    fn keep(&self, server_dir: &ServerDir, command_line: &str) -> &'static str {
         let text = String::from_utf8_lossy(&self.tail);
         let lines = format!(
-            "\n--- `{called}` has failed, and printed: ---\n{}\n",
+            "\n--- `{command_line}` has failed, and printed: ---\n{}\n",
             text.trim_end()
         );
         let is_kept = !text.trim().is_empty()

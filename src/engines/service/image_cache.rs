@@ -118,9 +118,9 @@ impl Service {
         }
     }
 
-    /// Evicts idle entries, and all but the `kept` most recently used ones. An entry that is in use
-    /// right now stays. Returns whether any entry was evicted.
-    pub(super) fn evict_cached_images(&self, pool: &str, kept: usize) -> bool {
+    /// Evicts idle entries, and all but the `keep_count` most recently used ones. An entry that is
+    /// in use right now stays. Returns whether any entry was evicted.
+    pub(super) fn evict_cached_images(&self, pool: &str, keep_count: usize) -> bool {
         let records = fs::read_dir(self.cache_records(pool))
             .into_iter()
             .flatten()
@@ -139,7 +139,7 @@ impl Service {
         entries.sort_unstable();
         let mut has_evicted = false;
         for (rank, (idle_time, image)) in entries.into_iter().enumerate() {
-            if kept <= rank || idle_time > MAX_IDLE_TIME {
+            if keep_count <= rank || idle_time > MAX_IDLE_TIME {
                 has_evicted |= self.evict(pool, image).unwrap_or_else(|problem| {
                     tracing::warn!(%pool, "cannot evict an unpacked image: {problem}");
                     false

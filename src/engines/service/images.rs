@@ -153,16 +153,16 @@ impl Service {
         }
         let import = Import::begin(session.input())?;
         self.make_space_for(pool, import.announced_bytes(), &context)?;
-        let stored = self.store_image(image, pool, &context, |draft| {
+        let result = self.store_image(image, pool, &context, |draft| {
             import.unpack(draft, &context)
         });
-        if stored
+        if result
             .as_ref()
             .is_err_and(|problem| problem.code == ProblemCode::NoSpace)
         {
             store.await_freed_space(&context);
         }
-        stored
+        result
     }
 
     /// Makes the draft of a new server: a copy of a snapshot or of an unpacked image, or an empty
@@ -176,7 +176,7 @@ impl Service {
     ) -> Result<Draft, Problem> {
         let store = self.pools.get(pool)?;
         // In a shared pool each server has its own Ceph image, which caches nothing for others.
-        let shared = parts_of(pool).map(|(shared, _)| shared);
+        let shared_pool = parts_of(pool).map(|(shared_pool, _)| shared_pool);
         let from_image = |folder| Draft {
             folder,
             is_from_image: true,
@@ -186,7 +186,7 @@ impl Service {
         }
         if let Contents::Added(image) = source.contents {
             let folder = store.draft_from_image(server, image.snapshot(), context);
-            if shared.is_some() {
+            if shared_pool.is_some() {
                 store.remove_snapshot(image.snapshot().0, image.snapshot().1)?;
             }
             return folder
@@ -196,7 +196,7 @@ impl Service {
         if store.kind().engine() == EngineKind::Lxc
             && let Some(base) = Base::of_volume(source, context)?
         {
-            if shared.is_some() {
+            if shared_pool.is_some() {
                 let folder = store.draft(server, None, context)?;
                 return base.unpack(&folder, context).map(|()| Draft {
                     folder,
@@ -207,24 +207,26 @@ impl Service {
                 .draft_from_cache(server, pool, base, context)
                 .map(from_image);
         }
-        let from = if let Contents::Point { of, point } = source.contents {
+        let source_point = if let Contents::Point { of, point } = source.contents {
             Some((*of, *point))
         } else {
             None
         };
-        let foreign = shared.zip(from).filter(|(_, (of, _))| *of != server);
-        if let Some((shared, key)) = foreign {
+        let foreign_point = shared_pool
+            .zip(source_point)
+            .filter(|(_, (of, _))| *of != server);
+        if let Some((shared_pool, key)) = foreign_point {
             copy_snapshot(
                 [
-                    self.pools.get(&image_pool(shared, key.0))?.as_ref(),
+                    self.pools.get(&image_pool(shared_pool, key.0))?.as_ref(),
                     store.as_ref(),
                 ],
                 key,
                 context,
             )?;
         }
-        let folder = store.draft(server, from, context)?;
-        foreign.map_or(Ok(()), |(_, (of, point))| store.remove_snapshot(of, point))?;
+        let folder = store.draft(server, source_point, context)?;
+        foreign_point.map_or(Ok(()), |(_, (of, point))| store.remove_snapshot(of, point))?;
         Ok(Draft {
             folder,
             is_from_image: false,

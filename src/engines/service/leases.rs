@@ -145,11 +145,12 @@ impl Table {
     }
 
     fn apply(&mut self, change: &Change<'_>, now: Duration) -> Result<(), Problem> {
-        if let Some(late) = change.sequence.filter(|sequence| *sequence < self.sequence) {
-            let late = late.as_nanos();
-            let last = self.sequence.as_nanos();
-            let detail =
-                format!("a later request has changed the leases (sequence {late} < {last})");
+        if let Some(late_sequence) = change.sequence.filter(|sequence| *sequence < self.sequence) {
+            let late_sequence = late_sequence.as_nanos();
+            let last_sequence = self.sequence.as_nanos();
+            let detail = format!(
+                "a later request has changed the leases (sequence {late_sequence} < {last_sequence})"
+            );
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         let mut leases = self.leases.clone();
@@ -196,15 +197,16 @@ impl Table {
             })
         };
         let fenced = self.fenced_after(change);
-        let ways = |all: &BTreeMap<ServerId, FencedServer>| {
+        let fencing_paths = |servers: &BTreeMap<ServerId, FencedServer>| {
             Vec::from_iter(
-                all.values()
+                servers
+                    .values()
                     .map(|server| (server.server, server.network.clone(), server.address)),
             )
         };
         let is_extension = leases.len() == self.leases.len()
             && self.leases.iter().all(is_extended)
-            && ways(&fenced) == ways(&self.fenced);
+            && fencing_paths(&fenced) == fencing_paths(&self.fenced);
         self.revision += u64::from(!is_extension);
         self.fenced = fenced;
         self.leases = leases;
@@ -475,12 +477,12 @@ mod tests {
     fn a_refused_request_changes_nothing() {
         let mut table = Table::default();
         table.apply(&renewal(5, 20), Duration::ZERO).unwrap();
-        let crowd =
+        let too_many =
             Vec::from_iter((0..=MAX_LEASES as u128).map(|id| ServerId::new(id.to_be_bytes())));
         for change in [
             renewal(4, 99),
             Change {
-                revoked: &crowd,
+                revoked: &too_many,
                 ..renewal(6, 99)
             },
         ] {

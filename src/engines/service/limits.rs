@@ -58,9 +58,9 @@ impl Service {
     pub(super) fn watch_limits(self: &Arc<Self>) {
         let mut boots = BTreeMap::new();
         loop {
-            let former = std::mem::take(&mut boots);
+            let previous_boots = std::mem::take(&mut boots);
             for (server, run) in self.runs.live() {
-                if former.get(&server) != Some(&run.id) {
+                if previous_boots.get(&server) != Some(&run.id) {
                     let Some(_lock) = self.locks.try_take(server, LockKind::Power) else {
                         continue;
                     };
@@ -80,8 +80,8 @@ pub(super) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
 }
 
 /// Logs a failure. A limit that the kernel refuses must not keep a telephone system from running.
-pub(super) fn warn_of(server_dir: &ServerDir, applied: Result<(), Problem>) {
-    if let Err(problem) = applied {
+pub(super) fn warn_of(server_dir: &ServerDir, result: Result<(), Problem>) {
+    if let Err(problem) = result {
         tracing::warn!("vps" = %server_dir.server, "a limit of the server does not apply: {problem}");
     }
 }

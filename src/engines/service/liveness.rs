@@ -182,21 +182,21 @@ impl Service {
     }
 
     fn check_pool(&self, pool: &str, with_disks: bool) {
-        let found = self.pools.fault(pool);
-        if found == Ok(None) {
+        let fault = self.pools.fault(pool);
+        if fault == Ok(None) {
             self.resume_machines(pool);
         }
-        if with_disks && found == Ok(Some(PoolFault::Gone)) {
+        if with_disks && fault == Ok(Some(PoolFault::Gone)) {
             self.pools.mount_degraded(pool);
         }
-        let disks = (with_disks && found == Ok(None)).then(|| self.pools.examine(pool).unzip());
+        let disks = (with_disks && fault == Ok(None)).then(|| self.pools.examine(pool).unzip());
         let maintenance_work = disks
             .as_ref()
             .and_then(|(_, maintenance_work)| maintenance_work.flatten());
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
             check.flaws = disks.map_or(check.flaws.take(), |(flaws, _)| flaws);
             // If the check itself has failed, keep the previous result.
-            check.fault = found.unwrap_or(check.fault);
+            check.fault = fault.unwrap_or(check.fault);
             check.is_running = false;
         }
         if let Some(maintenance_work) = maintenance_work

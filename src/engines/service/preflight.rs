@@ -58,7 +58,7 @@ impl Service {
             point,
             is_memory_checked,
         } = needs;
-        let free = match self.pools.shared(&definition.pool) {
+        let free_bytes = match self.pools.shared(&definition.pool) {
             Ok(pool) => check_engine(definition)
                 .and_then(|()| pool.probe())
                 .map(|()| 0)?,
@@ -72,7 +72,7 @@ impl Service {
             check_memory(definition.memory_bytes)?;
         }
         point.map_or(Ok(()), |point| {
-            self.check_point((*server, point), &definition.pool, free, context)
+            self.check_point((*server, point), &definition.pool, free_bytes, context)
         })?;
         // This check comes last, so that its error shows the cluster that all other checks have
         // passed.
@@ -109,12 +109,12 @@ impl Service {
 
     fn snapshots(&self, server: ServerId, pool: &str) -> Result<Vec<Snapshot>, Problem> {
         self.free_bytes(pool)?;
-        let found = self
+        let snapshots = self
             .pools
             .get(pool)?
             .snapshots(server)
             .map_err(|problem| unreadable_pool(pool, &problem))?;
-        self.free_bytes(pool).map(|_| found)
+        self.free_bytes(pool).map(|_| snapshots)
     }
 
     /// Fails unless a pool has this snapshot, and space for a volume that is made from it.
@@ -122,7 +122,7 @@ impl Service {
         &self,
         key: PointKey,
         pool: &str,
-        free: u64,
+        available: u64,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let (server, point) = key;
@@ -132,17 +132,17 @@ impl Service {
                 "the pool {name} has no recovery point {point}; choose another one"
             )));
         }
-        let copied = match self.pools.get(pool)?.kind() {
+        let copied_bytes = match self.pools.get(pool)?.kind() {
             StoreKind::Qcow2 => self.full_stream_bytes(server, pool, point, context)?,
             // The volume shares its data with the snapshot.
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => 0,
         };
-        let need = copied.saturating_add(SPARE_BYTES);
-        if free < need {
-            let free = format_bytes(free);
-            let need = format_bytes(need);
+        let needed = copied_bytes.saturating_add(SPARE_BYTES);
+        if available < needed {
+            let available = format_bytes(available);
+            let needed = format_bytes(needed);
             let detail = format!(
-                "the pool {name} has {free} free, and about {need} are needed; make room in it"
+                "the pool {name} has {available} free, and about {needed} are needed; make room in it"
             );
             return Err(Problem::new(ProblemCode::NoSpace, detail));
         }
@@ -165,17 +165,17 @@ fn unreadable_pool(pool: &str, problem: &Problem) -> Problem {
     ))
 }
 
-fn check_memory(need: u64) -> Result<(), Problem> {
+fn check_memory(needed_bytes: u64) -> Result<(), Problem> {
     let memory = plumbing::proc::memory().failed_to("read the host's free memory")?;
     let zfs = fs::read_to_string("/proc/spl/kstat/zfs/arcstats").unwrap_or_default();
     match memory
         .available_bytes
         .map(|available| available + spare_cache_bytes(&zfs))
     {
-        Some(available) if available < need => Err(missing(format!(
+        Some(available) if available < needed_bytes => Err(missing(format!(
             "the server has {} of memory, and only {} are available; \
              stop another server, or give this one less",
-            format_bytes(need),
+            format_bytes(needed_bytes),
             format_bytes(available)
         ))),
         Some(_) | None => Ok(()),
@@ -185,14 +185,14 @@ fn check_memory(need: u64) -> Result<(), Problem> {
 /// The OpenZFS cache above `c_min`. Linux counts it as used, although it shrinks when memory is
 /// needed.
 fn spare_cache_bytes(arcstats: &str) -> u64 {
-    let [cache, least] = ["size", "c_min"].map(|name| {
+    let [cache, minimum] = ["size", "c_min"].map(|name| {
         let row = arcstats
             .lines()
             .find(|row| row.split_whitespace().next() == Some(name));
         row.and_then(|row| row.split_whitespace().nth(2)?.parse::<u64>().ok())
             .unwrap_or(0)
     });
-    cache.saturating_sub(least)
+    cache.saturating_sub(minimum)
 }
 
 #[cfg(test)]

@@ -47,13 +47,13 @@ impl Service {
             revoked,
             fenced,
         } = grant;
-        let made = Duration::from_nanos(*sequence);
+        let requested_at = Duration::from_nanos(*sequence);
         let end = Duration::from_millis(*until_millis);
         let now = since_boot();
         if fenced
             .iter()
             .map(|server| server.confirmed_at)
-            .chain([made])
+            .chain([requested_at])
             .any(|time| time > now)
         {
             let now = now.as_nanos();
@@ -69,7 +69,7 @@ impl Service {
         }
         let expiry = self.deadlines.expiry();
         self.change_leases(&Change {
-            sequence: Some(made),
+            sequence: Some(requested_at),
             end,
             expiry,
             released,
@@ -99,11 +99,11 @@ impl Service {
 
     /// Fails if a running server is off the network because its lease has expired.
     pub(super) fn require_lease(&self, server: ServerId) -> Result<(), Problem> {
-        self.leases.allow_start(server).or_else(|ended| {
+        self.leases.allow_start(server).or_else(|problem| {
             self.deadlines
                 .is_kept_by_gateway(server)
                 .then_some(())
-                .ok_or(ended)
+                .ok_or(problem)
         })
     }
 
@@ -114,10 +114,12 @@ impl Service {
         let now = since_boot();
         self.forget_leases_of_wiped_servers(change);
         let saved = self.save_leases();
-        let is_back = |(server, before): (ServerId, Deadline)| {
+        let if_reconnected = |(server, before): (ServerId, Deadline)| {
             (before.end <= now && self.leases.allow_start(server).is_ok()).then_some(server)
         };
-        self.announce_all(&Vec::from_iter(before.into_iter().filter_map(is_back)));
+        self.announce_all(&Vec::from_iter(
+            before.into_iter().filter_map(if_reconnected),
+        ));
         followed.and(saved)
     }
 
@@ -149,17 +151,18 @@ impl Service {
         {
             return Ok(());
         }
-        let (done, outcome) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         let started = spawn_background(self, move |service| {
             let saved = service.leases.save();
             service.renewals.saves.fetch_sub(1, Ordering::SeqCst);
-            let _too_late = done.send(saved);
+            // Fails if the request has stopped waiting.
+            let _ = sender.send(saved);
         });
         if started.is_err() {
             saves.fetch_sub(1, Ordering::SeqCst);
         }
         started?;
-        outcome.recv_timeout(SAVE_TIMEOUT).unwrap_or(Ok(()))
+        receiver.recv_timeout(SAVE_TIMEOUT).unwrap_or(Ok(()))
     }
 
     /// Saves the leases and brings every port in line with them, however long the disk takes.
@@ -175,12 +178,13 @@ impl Service {
 
     /// Announces the addresses of servers that are plugged in again, in the background.
     fn announce_all(self: &Arc<Self>, servers: &[ServerId]) {
-        for share in servers
+        for batch in servers
             .chunks(servers.len().div_ceil(MAX_ANNOUNCERS).max(1))
             .map(<[_]>::to_vec)
         {
-            let _found_by_arp_later = spawn_background(self, move |service| {
-                for server in share {
+            // If no thread starts, the neighbours find the servers by ARP later.
+            let _ = spawn_background(self, move |service| {
+                for server in batch {
                     service.announce(server);
                 }
             });

@@ -183,14 +183,14 @@ impl Service {
     ) -> Result<Backup, Problem> {
         let backup = self.backup_for(repository, point, pool)?;
         // The size of a machine's backup may count the holes in its disk.
-        let need = match backup.stored.manifest.engine {
+        let needed_bytes = match backup.stored.manifest.engine {
             EngineKind::Lxc => backup.stored.bytes.unwrap_or(0),
             EngineKind::Qemu => 0,
         };
         self.pools
             .get(pool)?
             .capacity()?
-            .admit("the backup", need)?;
+            .admit("the backup", needed_bytes)?;
         Ok(backup)
     }
 
@@ -203,13 +203,13 @@ impl Service {
     ) -> Result<Backup, Problem> {
         let store = self.pools.get(pool)?;
         let backup = repository.find(point)?;
-        let need = match backup.stored.manifest.engine {
+        let requirement = match backup.stored.manifest.engine {
             engine if engine == store.kind().engine() => return Ok(backup),
             EngineKind::Lxc => "a container, which needs a pool of btrfs or ZFS",
             EngineKind::Qemu => "a virtual machine, which needs a pool of qcow2",
         };
         Err(invalid(format!(
-            "the backup does not suit the pool {}: it is of {need}",
+            "the backup does not suit the pool {}: it is of {requirement}",
             quoted(pool)
         )))
     }

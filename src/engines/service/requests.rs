@@ -67,11 +67,11 @@ impl Service {
             EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(
                 self.check_health(health_checks),
             )),
-            EngineRequest::Wake(server, definition, dead) => {
-                self.wake(server, &definition, &dead).map(done)
+            EngineRequest::Wake(server, definition, connections) => {
+                self.wake(server, &definition, &connections).map(done)
             }
-            EngineRequest::TollFraud(server, given, orders) => {
-                self.end_toll_calls(server, &given, &orders).map(done)
+            EngineRequest::TollFraud(server, definition, orders) => {
+                self.end_toll_calls(server, &definition, &orders).map(done)
             }
             EngineRequest::TestCall(server, nic, order) => {
                 self.test_call(server, &nic, order).map(called)
@@ -253,11 +253,11 @@ impl Service {
         let store = self.pools.get(pool)?;
         let is_second = source.setup.is_second_volume;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
-        let present = self.find_pool(server)?;
+        let existing = self.find_pool(server)?;
         let elsewhere = if is_second {
             None
         } else {
-            present.as_ref().map(|(_, (_, folder))| folder.clone())
+            existing.as_ref().map(|(_, (_, folder))| folder.clone())
         };
         if let Some(folder) = store.volume(server)?.or(elsewhere) {
             if self.epochs.admit(epoch_token)?.volume == Some((pool.to_owned(), epoch_token.epoch))
@@ -271,7 +271,7 @@ impl Service {
             )));
         }
         self.epochs
-            .record_volumes(epoch_token, Some(pool), present.map(|(pool, _)| pool))?;
+            .record_volumes(epoch_token, Some(pool), existing.map(|(pool, _)| pool))?;
         self.with_space(pool, context, || {
             self.fill_and_finish_volume(epoch_token, pool, draft(), source, context)
         })
@@ -290,8 +290,8 @@ impl Service {
         let store = self.pools.get(pool)?;
         // If the draft failed because a finished volume exists, that volume must not be wiped
         // below.
-        let is_own = draft.is_ok() || store.volume(server) == Ok(None);
-        let made = draft.and_then(|draft| {
+        let may_wipe = draft.is_ok() || store.volume(server) == Ok(None);
+        let result = draft.and_then(|draft| {
             engine(store.kind().engine()).fill(&draft.folder, source, context)?;
             context.check()?;
             self.epochs.admit(epoch_token)?;
@@ -301,13 +301,13 @@ impl Service {
                 store.finish(server)
             }
         });
-        if made.is_err()
-            && is_own
+        if result.is_err()
+            && may_wipe
             && let Err(problem) = store.wipe(server)
         {
             tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
         }
-        made.map(drop)
+        result.map(drop)
     }
 
     fn start(
@@ -363,9 +363,9 @@ impl Service {
             _ => return Err(missing(format!("{} does not run here", epoch_token.server))),
         };
         migration::take_back(&server_dir, epoch_token)?;
-        let limited = self.change_limits(&server_dir, definition);
+        let limits_result = self.change_limits(&server_dir, definition);
         self.repair(&server_dir, guest.as_ref(), definition)
-            .and(limited)?;
+            .and(limits_result)?;
         self.take_over_deadlines(epoch_token.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
@@ -406,7 +406,8 @@ impl Service {
     ) -> Result<Box<dyn Guest>, Problem> {
         let server_dir = self.server_dirs.of(epoch_token.server);
         bridges::ensure_all(definition.addresses())?;
-        let _reported_to_the_host = self.router.follow();
+        // The router reports a failure to the host.
+        let _ = self.router.follow();
         self.nat.apply(definition)?;
         fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
         self.shutdown.allow_start()?;
@@ -414,7 +415,7 @@ impl Service {
         self.floods.watch(&server_dir);
         self.record_limits(&server_dir, definition)?;
         health::record_bridges(&server_dir, None)?;
-        let _starting = self.filters.prepare(&server_dir, definition)?;
+        let _starting_guard = self.filters.prepare(&server_dir, definition)?;
         let began = since_boot();
         records::remove(&server_dir.folder.join(lxc::log::FILE))
             .failed_to("remove the log of the last run")?;
@@ -437,7 +438,7 @@ impl Service {
         self.epochs.admit(epoch_token)?;
         // An earlier stop with a longer grace period may have signalled the server, and hold the
         // lock.
-        let hastened = match guest(&server_dir) {
+        let hastened_stop = match guest(&server_dir) {
             Some(guest) if self.runs.is_stopping(epoch_token.server) => {
                 Some(guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended()))?)
             }
@@ -449,7 +450,7 @@ impl Service {
             self.record_found_volume(epoch_token)?;
         }
         self.stop_locked(&server_dir, grace)
-            .map(|stop| EngineResponse::Stopped(stop.or(hastened)))
+            .map(|stop| EngineResponse::Stopped(stop.or(hastened_stop)))
     }
 
     /// Stops a server whose power lock the caller holds; `None` if it was not running.
@@ -514,7 +515,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
-        let unproven = |problem: Problem| {
+        let demote_missing = |problem: Problem| {
             if problem.code == ProblemCode::Missing {
                 failed(problem)
             } else {
@@ -522,9 +523,11 @@ impl Service {
             }
         };
         if let Some((pool, _)) = self.epochs.admit(epoch_token)?.volume {
-            self.free_bytes(&pool).map_err(unproven)?;
+            self.free_bytes(&pool).map_err(demote_missing)?;
         }
-        let found = self.find_volume(epoch_token.server).map_err(unproven)?;
+        let found = self
+            .find_volume(epoch_token.server)
+            .map_err(demote_missing)?;
         let (store, _) =
             found.ok_or_else(|| missing(format!("{} has no volume here", epoch_token.server)))?;
         let server_dir = self.server_dirs.of(epoch_token.server);
@@ -532,7 +535,7 @@ impl Service {
         let take =
             || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
         self.with_snapshot_hook(&server_dir, context, take)
-            .map_err(unproven)
+            .map_err(demote_missing)
     }
 
     fn announce_and_get_state(

@@ -57,8 +57,8 @@ impl Service {
     ) -> Result<(), Problem> {
         let server = epoch_token.server;
         let store = self.pools.get(pool)?;
-        let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
-        let _power = self.lock(epoch_token, LockKind::Power, context)?;
+        let _volume_lock = self.lock(epoch_token, LockKind::Volume, context)?;
+        let _power_lock = self.lock(epoch_token, LockKind::Power, context)?;
         // Fail if the pool cannot be read, since it would then seem to have no volume.
         self.free_bytes(pool)?;
         if let Some((_, folder)) = self.find_volume(server)? {
@@ -92,10 +92,10 @@ impl Service {
         store.wipe(server)?;
         self.epochs.record_volume(epoch_token, Some(pool))?;
         self.meters.forget(server);
-        let made = draft(store.as_ref(), checked).and_then(|folder| {
+        let result = draft(store.as_ref(), checked).and_then(|folder| {
             self.finish_replacement(epoch_token, store.as_ref(), point, &folder, context)
         });
-        made.inspect_err(|_| {
+        result.inspect_err(|_| {
             if let Err(problem) = store.wipe(server) {
                 tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
             }

@@ -85,7 +85,7 @@ impl Router {
         let mut outcome = Ok(());
         if self
             .wanted()
-            .map_or(!routing.is_empty(), |known| known != routing)
+            .map_or(!routing.is_empty(), |stored| stored != routing)
         {
             *held(&self.wanted) = Some(Arc::clone(&routing));
             outcome = records::replace_without_sync(&self.path, &*routing);
@@ -139,14 +139,14 @@ impl Router {
         let Some(last) = self.wanted() else {
             return Ok(());
         };
-        let nothing = Routing {
+        let empty_routing = Routing {
             networks: Vec::new(),
             forwarded: Vec::new(),
             ..Routing::clone(&last)
         };
         Announced::default()
             .follow(BTreeMap::new())
-            .and(held(&self.kernel).follow(&nothing))
+            .and(held(&self.kernel).follow(&empty_routing))
     }
 }
 
@@ -188,13 +188,13 @@ impl Service {
                 thread::sleep(WATCH_INTERVAL);
                 continue;
             };
-            let valid = Vec::from_iter(
+            let valid_claims = Vec::from_iter(
                 routing
                     .claims
                     .iter()
                     .filter_map(|claim| Some((claim, self.end_of(claim)?))),
             );
-            let routes = valid.iter().filter_map(|(claim, end)| {
+            let routes = valid_claims.iter().filter_map(|(claim, end)| {
                 let bridge = claim.bridge.clone()?;
                 Some((
                     claim.address,
@@ -214,7 +214,7 @@ impl Service {
             *held(&self.router.unannounced) = problem;
             held(&self.router.hooks).follow(
                 &routing,
-                &Vec::from_iter(valid.into_iter().map(|(claim, _)| claim)),
+                &Vec::from_iter(valid_claims.into_iter().map(|(claim, _)| claim)),
             );
             thread::sleep(pause);
         }

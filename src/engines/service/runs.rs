@@ -87,10 +87,10 @@ impl Runs {
     /// Loads the histories that an earlier service has saved. Nothing is recorded yet.
     pub(super) fn open(server_dirs: &ServerDirs) -> Result<Self, Problem> {
         let boot = super::leases::boot_id()?;
-        let saved = |server_dir: ServerDir| {
-            let (its_boot, history): (String, History) =
+        let load_entry = |server_dir: ServerDir| {
+            let (saved_boot, history): (String, History) =
                 records::read(&server_dir.folder.join(FILE)).ok()??;
-            (its_boot == boot).then(|| {
+            (saved_boot == boot).then(|| {
                 (
                     server_dir.server,
                     Entry {
@@ -100,7 +100,13 @@ impl Runs {
                 )
             })
         };
-        let table = Mutex::new(server_dirs.all().into_iter().filter_map(saved).collect());
+        let table = Mutex::new(
+            server_dirs
+                .all()
+                .into_iter()
+                .filter_map(load_entry)
+                .collect(),
+        );
         let ends =
             epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("prepare to watch the servers")?;
         Ok(Self {
@@ -186,7 +192,8 @@ impl Runs {
     pub(super) fn wait_for_ends(&self, timeout: Duration) {
         let mut events = Vec::with_capacity(MAX_EVENTS);
         let timeout = Timespec::try_from(timeout).unwrap_or_default();
-        let _interrupted = epoll::wait(&self.ends, spare_capacity(&mut events), Some(&timeout));
+        // An interrupted wait returns no events.
+        let _ = epoll::wait(&self.ends, spare_capacity(&mut events), Some(&timeout));
         for id in events.iter().map(|event| event.data.u64()) {
             for entry in held(&self.table).values_mut() {
                 if entry
@@ -232,7 +239,7 @@ impl Runs {
         let main = guest.as_ref().map(|guest| guest.main_process());
         // LXC is starting, rebooting or tearing down the container.
         let is_changing = matches!(main, Some(None));
-        let (known, is_watched) = {
+        let (recorded_run, is_watched) = {
             let mut table = held(&self.table);
             if guest.is_none() && !table.contains_key(&server_dir.server) {
                 return;
@@ -241,11 +248,12 @@ impl Runs {
             entry.is_due = is_changing;
             (entry.history.run, entry.live.is_some())
         };
-        match (guest.zip(main.flatten()), known) {
+        match (guest.zip(main.flatten()), recorded_run) {
             _ if is_changing => return,
-            (Some((_, main)), Some(known)) if is_watched && known.process == main.identity => {}
-            (Some((guest, main)), _) => self.record_run(server_dir, guest, main, known),
-            (None, Some(known)) => self.record_end(server_dir, known),
+            (Some((_, main)), Some(recorded_run))
+                if is_watched && recorded_run.process == main.identity => {}
+            (Some((guest, main)), _) => self.record_run(server_dir, guest, main, recorded_run),
+            (None, Some(recorded_run)) => self.record_end(server_dir, recorded_run),
             (None, None) => return,
         }
         self.save(server_dir);
@@ -277,7 +285,7 @@ impl Runs {
         server_dir: &ServerDir,
         guest: Box<dyn Guest>,
         main: MainProcess,
-        known: Option<Run>,
+        recorded_run: Option<Run>,
     ) {
         let MainProcess {
             engine,
@@ -292,7 +300,7 @@ impl Runs {
             is_reboot: false,
         };
         // A start records the end of the last run first, so another process means a reboot.
-        let has_rebooted = known.is_some_and(|known| known.process.0 != id);
+        let has_rebooted = recorded_run.is_some_and(|recorded_run| recorded_run.process.0 != id);
         let last_output = has_rebooted.then(|| {
             lxc::log::limit(&server_dir.folder);
             console::last_lines(&server_dir.folder)
@@ -309,29 +317,29 @@ impl Runs {
             match last_output {
                 Some(last_output) => entry.history.reboot(run, last_output),
                 None => {
-                    entry.history.run = known
-                        .filter(|known| known.process == run.process)
+                    entry.history.run = recorded_run
+                        .filter(|recorded_run| recorded_run.process == run.process)
                         .or(Some(run))
                 }
             }
             entry.live = Some(live);
             entry.ended = None;
         });
-        let once = epoll::EventFlags::IN | epoll::EventFlags::ONESHOT;
-        let mut watched = epoll::add(
+        let one_shot = epoll::EventFlags::IN | epoll::EventFlags::ONESHOT;
+        let mut watch_result = epoll::add(
             &self.ends,
             &pidfd,
             epoll::EventData::new_u64(id.into()),
-            once,
+            one_shot,
         )
         .failed_to("watch a process");
-        if watched.is_ok() && engine == EngineKind::Qemu {
+        if watch_result.is_ok() && engine == EngineKind::Qemu {
             let follower = machines::follow(Arc::clone(self), server_dir.clone(), guest, run);
-            watched = follower.map(|follower| {
+            watch_result = follower.map(|follower| {
                 self.edit(server_dir.server, |entry| entry.follower = Some(follower))
             });
         }
-        if let Err(problem) = watched {
+        if let Err(problem) = watch_result {
             tracing::warn!("vps" = %server_dir.server, "cannot follow a server's run: {problem}");
             self.edit(server_dir.server, |entry| {
                 (entry.live, entry.is_due) = (None, true)
@@ -341,7 +349,7 @@ impl Runs {
 
     fn record_end(&self, server_dir: &ServerDir, run: Run) {
         let id = run.process.0;
-        let (ended, follower) = self.edit(server_dir.server, |entry| {
+        let (ended_at, follower) = self.edit(server_dir.server, |entry| {
             (entry.ended.take(), entry.follower.take())
         });
         let (mut cause, last_output) = match run.engine {
@@ -354,20 +362,20 @@ impl Runs {
                 .and_then(|follower| follower.join().ok())
                 .unwrap_or((ExitCause::Unknown, Vec::new())),
         };
-        let ended = ended.unwrap_or_else(since_boot);
-        if held(&self.oom_kills).explains(id, &server_dir.name, cause, ended) {
+        let ended_at = ended_at.unwrap_or_else(since_boot);
+        if held(&self.oom_kills).explains(id, &server_dir.name, cause, ended_at) {
             cause = ExitCause::OutOfMemory;
         }
-        let is_asked_for = self.edit(server_dir.server, |entry| {
+        let was_requested = self.edit(server_dir.server, |entry| {
             if !entry.is_stopping {
-                entry.history.end(ended, cause, last_output);
+                entry.history.end(ended_at, cause, last_output);
             }
             entry.history.run = None;
             entry.live = None;
             entry.ended = None;
             std::mem::take(&mut entry.is_stopping)
         });
-        if !is_asked_for {
+        if !was_requested {
             tracing::warn!("vps" = %server_dir.server, "a server has ended by itself: {cause}");
         }
     }
@@ -403,5 +411,6 @@ impl Runs {
 /// Removes a server's history before a stop, so that no later service mistakes the stop for an
 /// unrequested exit.
 pub(super) fn remove_record(server_dir: &ServerDir) {
-    let _there_may_be_none = fs::remove_file(server_dir.folder.join(FILE));
+    // Fails if there is no history.
+    let _ = fs::remove_file(server_dir.folder.join(FILE));
 }

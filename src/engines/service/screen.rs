@@ -25,7 +25,8 @@ pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Pro
         thread::Builder::new()
             .spawn_scoped(scope, pass_input)
             .failed_to("start a thread")?;
-        let _one_side_has_left = io::copy(&mut &socket, &mut { session });
+        // The copy ends, with or without an error, when one side leaves.
+        let _ = io::copy(&mut &socket, &mut { session });
         session.shut_down(Shutdown::Read);
         Ok(())
     })

@@ -37,19 +37,22 @@ pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Pro
         .send(Frame::Errors(GREETING.to_vec()))
         .failed_to("send the console's output")?;
     thread::scope(|scope| {
-        let typing =
+        let input_thread =
             thread::Builder::new().spawn_scoped(scope, || pass_input(session, &line.socket));
-        let typing = typing.failed_to("start a thread")?;
-        let mut part = [0; 4_096];
+        let input_thread = input_thread.failed_to("start a thread")?;
+        let mut buffer = [0; 4_096];
         loop {
-            let count = match (&line.socket).read(&mut part) {
-                Err(error) if error.kind() == ErrorKind::WouldBlock && !typing.is_finished() => {
+            let count = match (&line.socket).read(&mut buffer) {
+                Err(error)
+                    if error.kind() == ErrorKind::WouldBlock && !input_thread.is_finished() =>
+                {
                     continue;
                 }
                 read => read.unwrap_or(0),
             };
-            let output = part.split_at(count).0;
-            let _a_full_disk_costs_only_the_log = console::append(&server_dir.folder, output);
+            let output = buffer.split_at(count).0;
+            // An error is ignored: a full disk costs only the log.
+            let _ = console::append(&server_dir.folder, output);
             if output.is_empty() || session.send(Frame::Data(output.to_vec())).is_err() {
                 session.shut_down(Shutdown::Read);
                 return Ok(());
@@ -62,11 +65,11 @@ fn pass_input(session: &Session, mut socket: &UnixStream) {
     loop {
         match session.receive() {
             Ok(Frame::Data(bytes)) => {
-                let typed = bytes
+                let before_escape = bytes
                     .split(|byte| *byte == ESCAPE)
                     .next()
                     .unwrap_or_default();
-                if socket.write_all(typed).is_err() || typed.len() < bytes.len() {
+                if socket.write_all(before_escape).is_err() || before_escape.len() < bytes.len() {
                     break;
                 }
             }
@@ -75,5 +78,6 @@ fn pass_input(session: &Session, mut socket: &UnixStream) {
             Ok(_) | Err(_) => break,
         }
     }
-    let _ends_the_output = socket.shutdown(Shutdown::Read);
+    // This ends the loop that relays the output.
+    let _ = socket.shutdown(Shutdown::Read);
 }

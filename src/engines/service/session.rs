@@ -68,7 +68,8 @@ fn run(
             let json = service
                 .upload(&file, session)?
                 .and_then(|replaced| serde_json::to_vec(&replaced).ok());
-            let _gone = json.map(|json| session.send(Frame::Data(json)));
+            // Fails if the client has gone.
+            let _ = json.map(|json| session.send(Frame::Data(json)));
             Ok(0)
         }
         SessionRequest::ExportImage(image, pool) => {
@@ -81,8 +82,8 @@ fn run(
         SessionRequest::Screen(server) => {
             super::screen::serve(&service.machine(server)?, session).map(done)
         }
-        SessionRequest::SetPassword(server, word) => {
-            super::agent::set_password(&service.machine(server)?, &word).map(done)
+        SessionRequest::SetPassword(server, password) => {
+            super::agent::set_password(&service.machine(server)?, &password).map(done)
         }
         SessionRequest::Migration(request) => service.serve_migration(request, session).map(done),
         SessionRequest::Certificate(request) => {
@@ -111,7 +112,7 @@ impl Session {
     }
 
     pub(crate) fn send(&self, frame: Frame) -> io::Result<()> {
-        let _sending = held(&self.is_accepted);
+        let _send_guard = held(&self.is_accepted);
         (&self.socket).write_all(&frame.encode())
     }
 
@@ -166,7 +167,8 @@ impl Session {
 
     /// Makes a waiting or later [`Self::receive`] fail. [`Shutdown::Both`] also cuts the session.
     pub(super) fn shut_down(&self, how: Shutdown) {
-        let _gone = self.socket.shutdown(how);
+        // Fails if the client has gone.
+        let _ = self.socket.shutdown(how);
     }
 
     /// Runs `work` with a context that is cancelled when the connection is cut.
@@ -175,9 +177,9 @@ impl Session {
         work: impl FnOnce(&CallContext) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
         let context = &CallContext::default();
-        let (done, is_done) = mpsc::channel::<()>();
+        let (done_sender, done_receiver) = mpsc::channel::<()>();
         let watch = move || {
-            while is_done.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while done_receiver.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 if self.is_cut() {
                     context.cancel();
                 }
@@ -187,14 +189,15 @@ impl Session {
             thread::Builder::new()
                 .spawn_scoped(scope, watch)
                 .failed_to("start a thread")?;
-            let _ends_the_watch = done;
+            let _watch_guard = done_sender;
             work(context)
         })
     }
 
     fn end(&self, result: Result<u8, Problem>) {
         let is_accepted = *held(&self.is_accepted);
-        let _gone = match result {
+        // Fails if the client has gone.
+        let _ = match result {
             Err(problem) if !is_accepted => {
                 connection::send(&self.socket, &Reply::Result(Err(problem)))
             }
@@ -204,7 +207,8 @@ impl Session {
                 .map_err(io::Error::other)
                 .and_then(|()| self.send(Frame::Exit(code))),
         };
-        let _gone = self.socket.shutdown(Shutdown::Both);
+        // Fails if the client has gone.
+        let _ = self.socket.shutdown(Shutdown::Both);
     }
 }
 

@@ -39,7 +39,7 @@ pub(super) struct Slot<'a> {
 
 impl OpenSessions {
     pub(super) fn admit(&self, request: &SessionRequest) -> Result<Slot<'_>, Problem> {
-        let (purpose, limit, what) = match request.server() {
+        let (purpose, limit, description) = match request.server() {
             Some(server) => (
                 Purpose::Server(server),
                 MAX_SESSIONS_PER_SERVER,
@@ -56,14 +56,14 @@ impl OpenSessions {
                 "copies of images on this host",
             ),
         };
-        let too_many = |limit, what| {
+        let too_many = |limit, description| {
             failed(format!(
-                "there are {limit} open {what} already; end one and try again"
+                "there are {limit} open {description} already; end one and try again"
             ))
         };
         let mut counts = held(&self.0);
         if counts.get(&purpose).is_some_and(|count| *count >= limit) {
-            return Err(too_many(limit, what));
+            return Err(too_many(limit, description));
         }
         let in_servers = counts
             .iter()

@@ -36,11 +36,11 @@ pub(super) struct WaitingManifests(Mutex<BTreeMap<(String, Option<RecoveryPointI
 
 impl WaitingManifests {
     pub(super) fn add(&self, pool: &str, manifest: &Manifest) {
-        let mut all = held(&self.0);
-        if all.len() >= MAX_WAITING_MANIFESTS {
-            all.clear();
+        let mut waiting = held(&self.0);
+        if waiting.len() >= MAX_WAITING_MANIFESTS {
+            waiting.clear();
         }
-        all.insert(
+        waiting.insert(
             (image_pool(pool, manifest.id), manifest.point),
             manifest.clone(),
         );
@@ -63,8 +63,8 @@ impl Service {
                 .shared(&pool)?
                 .examine()
                 .map(EngineResponse::Advice),
-            SharedRequest::Inherit(wanted) => self
-                .inherit(&wanted, context)
+            SharedRequest::Inherit(details) => self
+                .inherit(&details, context)
                 .map(|()| EngineResponse::Done),
             SharedRequest::Fence(epoch_token, pool) => {
                 let _lock = self.lock(epoch_token, LockKind::Power, context)?;
@@ -73,9 +73,9 @@ impl Service {
                     .fence(epoch_token)
                     .map(EngineResponse::Fenced)
             }
-            SharedRequest::Attach(wanted) => {
-                let _lock = self.lock(wanted.epoch_token, LockKind::Power, context)?;
-                self.attach(&wanted).map(|()| EngineResponse::Done)
+            SharedRequest::Attach(details) => {
+                let _lock = self.lock(details.epoch_token, LockKind::Power, context)?;
+                self.attach(&details).map(|()| EngineResponse::Done)
             }
             SharedRequest::Detach(epoch_token, pool) => {
                 let pool = self.pools.shared(&pool)?;
@@ -86,21 +86,28 @@ impl Service {
     }
 
     /// Attaches a server's Ceph image to this host. The caller holds the lock `Power`.
-    fn attach(&self, wanted: &Attachment) -> Result<(), Problem> {
-        let server = wanted.epoch_token.server;
-        let pool = self.pools.shared(&wanted.pool)?;
-        if !wanted.is_new {
-            self.epochs
-                .record_use(wanted.epoch_token, &image_pool(&wanted.pool, server))?;
+    fn attach(&self, attachment: &Attachment) -> Result<(), Problem> {
+        let server = attachment.epoch_token.server;
+        let pool = self.pools.shared(&attachment.pool)?;
+        if !attachment.is_new {
+            self.epochs.record_use(
+                attachment.epoch_token,
+                &image_pool(&attachment.pool, server),
+            )?;
         }
         // A server that is new in the pool may run from another one.
-        let running = if wanted.is_new {
+        let running = if attachment.is_new {
             None
         } else {
             guest(&self.server_dirs.of(server))
         };
-        let end = running.map(|guest| move || guest.kill());
-        pool.attach(wanted, end.as_ref().map(|end| end as EndGuest<'_>))?;
+        let kill_guest = running.map(|guest| move || guest.kill());
+        pool.attach(
+            attachment,
+            kill_guest
+                .as_ref()
+                .map(|kill_guest| kill_guest as EndGuest<'_>),
+        )?;
         self.keep_uefi_variables(&pool, server)
     }
 
@@ -252,8 +259,9 @@ impl Service {
         self.keep_uefi_variables(pool, server)?;
         drop(lock);
         let home = pool.store(server)?.home();
-        let due =
-            Vec::from_iter(held(&self.manifests.0).extract_if(.., |(held, _), _| held == name));
+        let due = Vec::from_iter(
+            held(&self.manifests.0).extract_if(.., |(manifest_pool, _), _| manifest_pool == name),
+        );
         due.iter()
             .try_for_each(|(_, manifest)| manifests::write_synced(&home, manifest))
     }

@@ -46,15 +46,16 @@ impl Shares {
 
 impl Service {
     /// Watches the local pools, or the images of shared ones, which may wait for Ceph.
-    pub(super) fn watch_pools(&self, of_images: bool) {
+    pub(super) fn watch_pools(&self, watches_images: bool) {
         loop {
-            let pools = if of_images {
+            let pools = if watches_images {
                 self.pools.open_images()
             } else {
                 self.pools.open_names()
             };
-            held(&self.shares.0)
-                .retain(|pool, _| parts_of(pool).is_some() != of_images || pools.contains(pool));
+            held(&self.shares.0).retain(|pool, _| {
+                parts_of(pool).is_some() != watches_images || pools.contains(pool)
+            });
             for pool in pools {
                 let next = held(&self.shares.of(&pool)).next;
                 if next.is_none_or(|next| next <= Instant::now()) {
@@ -90,7 +91,7 @@ impl Service {
         &self,
         pool: &str,
         store: &dyn VolumeStore,
-        promised: &mut u64,
+        promised_bytes: &mut u64,
     ) -> Result<bool, Problem> {
         let server_dirs = parts_of(pool).map_or_else(
             || self.server_dirs.all(),
@@ -108,7 +109,7 @@ impl Service {
             store.quotas(&servers)?
         };
         if quotas.is_empty() {
-            *promised = 0;
+            *promised_bytes = 0;
             return Ok(false);
         }
         let claim = |quota: Quota| Claim {
@@ -127,7 +128,7 @@ impl Service {
             );
         }
         let capacity = store.capacity()?;
-        *promised = shares::promised_bytes(capacity, &claims);
+        *promised_bytes = shares::promised_bytes(capacity, &claims);
         let changes = shares::changes(capacity, &claims);
         // One volume's failure must not leave the others without their quotas.
         let results: Vec<_> = changes

@@ -30,8 +30,8 @@ impl Shutdown {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
         let path = directory.join(FILE);
         let boot = boot_id()?;
-        let has_begun =
-            fs::read_to_string(&path).is_ok_and(|noted| noted == boot) && is_system_stopping();
+        let has_begun = fs::read_to_string(&path).is_ok_and(|recorded_boot| recorded_boot == boot)
+            && is_system_stopping();
         if !has_begun {
             records::remove(&path).failed_to("remove the note of a shutdown")?;
         }
@@ -75,7 +75,7 @@ impl Service {
             return Ok(EngineResponse::ShutDown { has_stopped: false });
         }
         self.pools.end_maintenance();
-        let noted = self.shutdown.begin();
+        let begin_result = self.shutdown.begin();
         // A start checks the flag after creating its folder, so it is either refused or listed
         // here.
         let server_dirs = self.server_dirs.all();
@@ -90,7 +90,7 @@ impl Service {
             }
         });
         self.leases.end_all();
-        self.settle_leases().and(noted)?;
+        self.settle_leases().and(begin_result)?;
         Ok(EngineResponse::ShutDown {
             has_stopped: server_dirs
                 .iter()

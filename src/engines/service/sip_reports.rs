@@ -61,10 +61,10 @@ impl Service {
     /// Relays reports until the host closes the session.
     pub(super) fn relay_sip_reports(&self, session: &Session) -> Result<(), Problem> {
         session.accept()?;
-        let (to_host, waiting) = sync_channel(MAX_WAITING);
+        let (to_host, receiver) = sync_channel(MAX_WAITING);
         thread::scope(|scope| {
             // Sending has its own thread, so that a host that does not read keeps no socket open.
-            let send = move || waiting.iter().try_for_each(|frame| session.send(frame));
+            let send = move || receiver.iter().try_for_each(|frame| session.send(frame));
             thread::Builder::new()
                 .spawn_scoped(scope, send)
                 .failed_to("start a thread")?;
@@ -121,18 +121,18 @@ impl Relay {
             {
                 continue;
             }
-            let is_mute =
+            let sends_no_reports =
                 |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&server_dir);
-            if let Some(run) = runs.get(&server_dir.server).filter(is_mute) {
+            if let Some(run) = runs.get(&server_dir.server).filter(sends_no_reports) {
                 self.mute
                     .insert(server_dir.server, (run.id, now + REMINDER_INTERVAL));
             } else if !is_test_boot(&server_dir)
-                && let Some(open) = ReportSocket::open(&server_dir)
+                && let Some(report_socket) = ReportSocket::open(&server_dir)
             {
                 self.listeners.insert(
                     server_dir.server,
                     Listener {
-                        open,
+                        open: report_socket,
                         budget: BUDGET_BYTES,
                         next_reminder: now,
                     },
@@ -142,7 +142,7 @@ impl Relay {
         for (&server, listener) in self
             .listeners
             .iter_mut()
-            .filter(|(_, it)| it.next_reminder <= now)
+            .filter(|(_, listener)| listener.next_reminder <= now)
         {
             if self
                 .to_host
@@ -163,15 +163,20 @@ impl Relay {
     /// Waits for datagrams, relays one of each container, and drops the listeners of ended ones.
     fn relay_once(&mut self, timeout: Duration) -> Result<(), Problem> {
         let mut watched = Vec::with_capacity(2 * self.listeners.len());
-        for Listener { open, budget, .. } in self.listeners.values() {
-            let wanted = if *budget == 0 {
+        for Listener {
+            open: report_socket,
+            budget,
+            ..
+        } in self.listeners.values()
+        {
+            let flags = if *budget == 0 {
                 PollFlags::empty()
             } else {
                 PollFlags::IN
             };
             watched.extend([
-                PollFd::new(&open.init, PollFlags::IN),
-                PollFd::new(&open.socket, wanted),
+                PollFd::new(&report_socket.init, PollFlags::IN),
+                PollFd::new(&report_socket.socket, flags),
             ]);
         }
         match poll(
@@ -189,7 +194,8 @@ impl Relay {
         self.listeners.retain(|&server, listener| {
             let [has_ended, has_datagram] = ready.next().copied().unwrap_or_default();
             if has_datagram && let Some(datagram) = listener.receive(&mut self.buffer) {
-                let _overloaded = self
+                // If the host is overloaded, the report is dropped.
+                let _ = self
                     .to_host
                     .try_send(SipReport { server, datagram }.into_frame());
             }

@@ -87,7 +87,7 @@ impl Service {
                 .and_then(|name| ServerId::parse(name.strip_suffix(".json")?));
             let Some(draft_id) = draft_id else {
                 // The service was killed while it wrote this record, so no draft exists.
-                let _removed = fs::remove_file(&record);
+                let _ = fs::remove_file(&record);
                 continue;
             };
             let pool = records::read::<String>(&record).map(Option::unwrap_or_default);

@@ -54,8 +54,8 @@ impl Service {
         mut definition: RunConfig,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
-        let power = self.lock(epoch_token, LockKind::Power, context)?;
+        let _volume_lock = self.lock(epoch_token, LockKind::Volume, context)?;
+        let power_lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         if guest(&server_dir).is_some() {
             return Err(invalid(format!(
@@ -75,7 +75,7 @@ impl Service {
         if let Ok(guest) = &booted {
             guest.lower_priority();
         }
-        drop(power);
+        drop(power_lock);
         let reply = booted
             .and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
         let call = match order {
@@ -85,7 +85,7 @@ impl Service {
             _ => None,
         };
         self.private_links.forget_isolated(epoch_token.server);
-        let _power =
+        let _power_lock =
             self.locks
                 .take(epoch_token.server, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
@@ -115,30 +115,30 @@ impl Service {
             .clone()
             .unwrap_or(HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
         let can_be_asked = definition.engine == EngineKind::Lxc || definition.nic.is_some();
-        let ask = if can_be_asked {
+        let probe = if can_be_asked {
             HealthProbe::of(check, definition.nic.clone())
         } else {
             None
         };
         let boot_limit = engine(definition.engine).boot_limit();
         let mut deadline =
-            (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
+            (definition.expects_sip && probe.is_some()).then(|| BootDeadline::new(boot_limit));
         let mut repairer = NetworkRepairer::default();
         let mut next_poll = Duration::ZERO;
-        let mut best = HealthCheckResult::Silent;
+        let mut best_reply = HealthCheckResult::Silent;
         let mut alive_at = None;
         loop {
             context.check()?;
             if guest.has_ended() {
-                let last_words = console::last_output(&server_dir.folder);
-                return Err(failed(format!("the server did not stay up. {last_words}")));
+                let last_output = console::last_output(&server_dir.folder);
+                return Err(failed(format!("the server did not stay up. {last_output}")));
             }
             let waited = start.elapsed();
             let process = guest
                 .main_process()
                 .and_then(|main| Process::open(main.identity.0));
             let is_over = match (alive_at, &mut deadline) {
-                _ if best == HealthCheckResult::Answered => waited >= MIN_TEST_BOOT_TIME,
+                _ if best_reply == HealthCheckResult::Answered => waited >= MIN_TEST_BOOT_TIME,
                 (Some(at), _) => at + OUTSIDE_TIMEOUT <= waited,
                 (None, Some(deadline)) => {
                     deadline.note(process.as_ref().is_some_and(Process::is_any_thread_active));
@@ -147,7 +147,7 @@ impl Service {
                 (None, None) => boot_limit <= waited,
             };
             if is_over {
-                return Ok(best);
+                return Ok(best_reply);
             }
             // Restore a lost address or route, as the service would for the real server.
             if definition.engine == EngineKind::Lxc
@@ -155,20 +155,23 @@ impl Service {
                 && let Some(init) = process
             {
                 next_poll = waited + NetworkRepairer::POLL_INTERVAL;
-                let given = Vec::from_iter(definition.addresses().map(|config| config.address));
+                let assigned_addresses =
+                    Vec::from_iter(definition.addresses().map(|config| config.address));
                 let names = NicNames::read(&server_dir.folder);
-                if repairer.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
+                if repairer
+                    .is_due(Losses::of(init.id(), &assigned_addresses, &names).unwrap_or_default())
+                {
                     network_losses::restore(server_dir, guest);
                     // The copy can answer from outside only from now on, so restart that timer.
                     alive_at = None;
                 }
             }
-            if best != HealthCheckResult::Answered
-                && let Some(ask) = &ask
+            if best_reply != HealthCheckResult::Answered
+                && let Some(probe) = &probe
             {
-                let reply = self.ask_isolated(server_dir, guest, ask)?;
+                let reply = self.ask_isolated(server_dir, guest, probe)?;
                 if reply.is_alive() {
-                    best = reply;
+                    best_reply = reply;
                 }
                 // A guest that is starved meanwhile has had no chance to answer from outside.
                 alive_at = reply
@@ -215,13 +218,13 @@ impl BootDeadline {
     fn is_over(
         &mut self,
         waited: Duration,
-        used: impl FnOnce() -> Option<Duration>,
+        cpu_time: impl FnOnce() -> Option<Duration>,
     ) -> Result<bool, Problem> {
         if waited < self.step * (self.steps + 1) {
             return Ok(false);
         }
-        let used = used();
-        let gained = used.map(|used| used.saturating_sub(self.used));
+        let cpu_time = cpu_time();
+        let gained = cpu_time.map(|cpu_time| cpu_time.saturating_sub(self.used));
         let has_work = self.polls <= 2 * self.active_polls;
         let is_idle =
             !has_work && gained.is_some_and(|gained| gained <= self.step / IDLE_CPU_DIVISOR);
@@ -229,7 +232,7 @@ impl BootDeadline {
             has_work && gained.is_some_and(|gained| gained <= self.step / STARVED_CPU_DIVISOR);
         self.steps += 1;
         self.starved_steps += u32::from(is_starved);
-        self.used = used.unwrap_or(self.used);
+        self.used = cpu_time.unwrap_or(self.used);
         self.polls = 0;
         self.active_polls = 0;
         if self.starved_steps >= MAX_STARVED_STEPS {
@@ -238,12 +241,12 @@ impl BootDeadline {
                 "the host was too busy to boot the copy within {seconds} s; repeat the test"
             )));
         }
-        let allowed = if is_idle {
+        let allowed_steps = if is_idle {
             MIN_AND_MAX_WAIT_STEPS.0
         } else {
             MIN_AND_MAX_WAIT_STEPS.1
         };
-        Ok(allowed <= self.steps - self.starved_steps)
+        Ok(allowed_steps <= self.steps - self.starved_steps)
     }
 }
 

@@ -51,21 +51,21 @@ impl Service {
             }
         }
         let call_by = |route: &SipRoute| call_echo(route, order.port, &account);
-        let made = match self.route_without_gateway(server, nic) {
-            Some(inside) => call_by(&inside),
-            None => call_by(&route).and_then(|first| {
+        let result = match self.route_without_gateway(server, nic) {
+            Some(inside_route) => call_by(&inside_route),
+            None => call_by(&route).and_then(|first_call| {
                 // The guest may have tried to resolve its gateway only during this call.
-                let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
-                let inside = if is_unanswered {
+                let is_unanswered = first_call.fault == Some(TestCallFault::RegistrationUnanswered);
+                let inside_route = if is_unanswered {
                     self.route_without_gateway(server, nic)
                 } else {
                     None
                 };
-                inside.as_ref().map_or(Ok(first), call_by)
+                inside_route.as_ref().map_or(Ok(first_call), call_by)
             }),
         };
         held(&self.test_calls.0).remove(&server);
-        made
+        result
     }
 
     /// The route from a container to its own address, if its gateway does not answer ARP. Such a

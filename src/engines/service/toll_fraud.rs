@@ -59,28 +59,28 @@ impl Service {
                 .addresses()
                 .any(|nic| nic.address.addr() == request.own.ip())
         };
-        let inward = for_server
+        let packets_to_server = for_server
             .iter()
             .filter(is_own)
             .filter_map(|request| wake::datagram(request.peer, request.own, &request.text));
-        let inward = Vec::from_iter(inward);
-        if run.engine == EngineKind::Lxc && !inward.is_empty() {
-            outcome = outcome.and(wake::from_container(&run.pidfd, &inward));
+        let packets_to_server = Vec::from_iter(packets_to_server);
+        if run.engine == EngineKind::Lxc && !packets_to_server.is_empty() {
+            outcome = outcome.and(wake::from_container(&run.pidfd, &packets_to_server));
         }
-        let words =
+        let call_arguments =
             |HookedCall {
                  call_id,
                  number,
                  rest,
              }: &HookedCall| { [call_id.clone(), number.clone(), rest.to_string()] };
-        let ending = ["end".to_owned()]
+        let end_arguments = ["end".to_owned()]
             .into_iter()
-            .chain(for_hook.iter().flat_map(words));
-        let runs = [
-            (!for_hook.is_empty()).then(|| ending.collect()),
+            .chain(for_hook.iter().flat_map(call_arguments));
+        let hook_runs = [
+            (!for_hook.is_empty()).then(|| end_arguments.collect()),
             is_lifted.then(|| vec!["on".to_owned()]),
         ];
-        for arguments in runs.into_iter().flatten() {
+        for arguments in hook_runs.into_iter().flatten() {
             let Some(container) = HOOK.container(&server_dir) else {
                 break;
             };

@@ -53,12 +53,12 @@ impl Service {
                     hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
                 Some((server, hook.or_else(|| agent::trouble(&server_dir))?))
             };
-            let found = BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble));
+            let troubles = BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble));
             let now = Instant::now();
-            let mut known = held(&self.pending_undos.0);
-            known.retain(|server, entry| found.get(server) == Some(&entry.trouble));
-            for (server, trouble) in found {
-                let entry = known.entry(server).or_insert(Entry {
+            let mut pending = held(&self.pending_undos.0);
+            pending.retain(|server, entry| troubles.get(server) == Some(&entry.trouble));
+            for (server, trouble) in troubles {
+                let entry = pending.entry(server).or_insert(Entry {
                     trouble,
                     since: now,
                     next_attempt: Some(now),
@@ -70,7 +70,7 @@ impl Service {
                     entry.next_attempt = None;
                 }
             }
-            drop(known);
+            drop(pending);
             thread::sleep(POLL_INTERVAL);
         }
     }

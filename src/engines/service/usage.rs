@@ -144,15 +144,15 @@ impl Service {
             .ok_or_else(|| missing(format!("{server} has no volume here")))?;
         let size = store.size(server, context)?;
         if store.kind().engine() == EngineKind::Qemu {
-            let beside = fs::read_dir(folder)
+            let other_files = fs::read_dir(folder)
                 .into_iter()
                 .flatten()
                 .flatten()
                 .filter(|file| file.file_name() != DISK);
-            let beside = beside.filter_map(|file| Some(file.metadata().ok()?.len()));
+            let other_files = other_files.filter_map(|file| Some(file.metadata().ok()?.len()));
             return Ok(Measured {
                 size,
-                for_quota: beside.fold(size.provisioned_bytes, u64::saturating_add),
+                for_quota: other_files.fold(size.provisioned_bytes, u64::saturating_add),
             });
         }
         let provisioned_bytes = self.disk_limit(server).unwrap_or(size.provisioned_bytes);

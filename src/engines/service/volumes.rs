@@ -47,13 +47,13 @@ impl Service {
 
     /// The local pool that has a volume of a server, whichever system has made it.
     pub(super) fn local_pool_with(&self, server: ServerId) -> Option<String> {
-        let has_it = |(_, store): &(String, Arc<dyn VolumeStore>)| {
+        let has_volume = |(_, store): &(String, Arc<dyn VolumeStore>)| {
             matches!(store.volume(server), Ok(Some(_)))
         };
         self.pools
             .usable()
             .into_iter()
-            .find(has_it)
+            .find(has_volume)
             .map(|(pool, _)| pool)
     }
 
@@ -130,12 +130,12 @@ impl Service {
         self.epochs.record_drop(epoch_token, &pool_name)
     }
 
-    /// Kills a server and forgets it. The callback `give_up` disposes of its data.
+    /// Kills a server and forgets it. The callback `dispose` disposes of its data.
     pub(super) fn vacate(
         &self,
         epoch_token: EpochToken,
         context: &CallContext,
-        give_up: impl FnOnce(Record) -> Result<(), Problem>,
+        dispose: impl FnOnce(Record) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let server = epoch_token.server;
         let server_dir = self.server_dirs.of(epoch_token.server);
@@ -155,10 +155,11 @@ impl Service {
         clean_up(&server_dir);
         self.server_dirs.update_dhcp(&server_dir);
         records::remove(&server_dir.folder).failed_to("remove the server's definition")?;
-        give_up(record)?;
+        dispose(record)?;
         self.meters.forget(server);
         self.leases.forget_if_expired(server);
-        let _removed_at_the_next_renewal = self.deadlines.follow();
+        // After a failure, the next renewal removes the deadline.
+        let _ = self.deadlines.follow();
         self.epochs
             .record_volume(epoch_token, None)
             .and(self.leases.save())

@@ -40,18 +40,18 @@ impl Service {
                     .filter(|connection| connection.own.ip() == config.address.addr())
                     .filter_map(wake::bare_ack),
             );
-            let nic = definition
+            let nic_index = definition
                 .nics()
-                .position(|nic| nic.number == config.number)
+                .position(|nic_index| nic_index.number == config.number)
                 .unwrap_or(0);
             if !packets.is_empty() {
-                let mac = if nic == 0 {
+                let mac = if nic_index == 0 {
                     first_mac.unwrap_or(config.mac)
                 } else {
                     config.mac
                 };
                 wake::from_port(
-                    &ports::tap_name(&server_dir.name, nic),
+                    &ports::tap_name(&server_dir.name, nic_index),
                     config,
                     mac,
                     &packets,

@@ -54,7 +54,7 @@ pub(super) struct Btrfs {
 
 /// Whether a folder is on btrfs.
 pub(crate) fn is_on_btrfs(folder: &Path) -> bool {
-    rustix::fs::statfs(folder).is_ok_and(|found| found.f_type as u32 == MAGIC)
+    rustix::fs::statfs(folder).is_ok_and(|file_system| file_system.f_type as u32 == MAGIC)
 }
 
 /// Whether the guest has subvolumes in its volume, which may be on any file system.
@@ -220,7 +220,7 @@ impl VolumeStore for Btrfs {
         _: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        self.snapshot_paused(server, point, &|instant| instant(), context)
+        self.snapshot_paused(server, point, &|take_snapshot| take_snapshot(), context)
     }
 
     fn snapshot_paused(
@@ -266,8 +266,9 @@ impl VolumeStore for Btrfs {
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
         let snapshot = describe(&self.tree.existing_point((server, point))?)?;
         let is_same = || {
-            describe(&volume).map(|now| {
-                (Some(now.uuid), now.changed_in) == (snapshot.parent_uuid, snapshot.changed_in)
+            describe(&volume).map(|current| {
+                (Some(current.uuid), current.changed_in)
+                    == (snapshot.parent_uuid, snapshot.changed_in)
             })
         };
         // Changes in the guest's own subvolumes do not show in the volume's change counter.
@@ -297,11 +298,11 @@ impl VolumeStore for Btrfs {
     }
 
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
-        let mut found = Vec::new();
+        let mut snapshots = Vec::new();
         for point in self.tree.points(server)? {
             let path = self.tree.point((server, point));
             match describe(&path) {
-                Ok(subvolume) if subvolume.is_read_only => found.push((
+                Ok(subvolume) if subvolume.is_read_only => snapshots.push((
                     subvolume.id,
                     Snapshot {
                         point,
@@ -313,8 +314,11 @@ impl VolumeStore for Btrfs {
                 Ok(_) | Err(_) => {}
             }
         }
-        found.sort_by_key(|(id, _)| *id);
-        Ok(found.into_iter().map(|(_, snapshot)| snapshot).collect())
+        snapshots.sort_by_key(|(id, _)| *id);
+        Ok(snapshots
+            .into_iter()
+            .map(|(_, snapshot)| snapshot)
+            .collect())
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
@@ -330,12 +334,12 @@ impl VolumeStore for Btrfs {
         let point = self
             .tree
             .existing_point((header.server, header.snapshot.point))?;
-        let counted = header
+        let counted_bytes = header
             .base
             .is_none()
             .then(|| self.quotas.referenced_by(&point))
             .flatten();
-        counted.map_or_else(|| self.estimate(header, context), Ok)
+        counted_bytes.map_or_else(|| self.estimate(header, context), Ok)
     }
 
     fn send(
@@ -405,7 +409,7 @@ impl VolumeStore for Btrfs {
                 .into_iter()
                 .chain([arrived]);
             for part in parts {
-                let _best_effort = btrfs_calls::delete(&part);
+                let _ = btrfs_calls::delete(&part);
             }
             Ok(())
         })

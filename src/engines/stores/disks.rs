@@ -91,11 +91,15 @@ pub(super) trait Disks: Sync {
 
 impl Disk {
     /// Whether a name that a user has typed refers to this disk.
-    pub(super) fn is(&self, word: &str) -> bool {
-        let real = |name: &str| Path::new("/dev").join(name).canonicalize().ok();
-        let is_same =
-            |name: &str| name == word || real(name).is_some_and(|path| Some(path) == real(word));
-        self.name.as_deref().map_or(word == MISSING_DISK, is_same)
+    pub(super) fn is(&self, given_name: &str) -> bool {
+        let resolve = |name: &str| Path::new("/dev").join(name).canonicalize().ok();
+        let is_same = |name: &str| {
+            name == given_name
+                || resolve(name).is_some_and(|path| Some(path) == resolve(given_name))
+        };
+        self.name
+            .as_deref()
+            .map_or(given_name == MISSING_DISK, is_same)
     }
 }
 
@@ -131,7 +135,7 @@ pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
     let name = quoted(path);
     if !Path::new(path)
         .metadata()
-        .is_ok_and(|found| found.file_type().is_block_device())
+        .is_ok_and(|metadata| metadata.file_type().is_block_device())
     {
         return Err(invalid(format!(
             "{name} is not a disk, such as /dev/sdc; `lsblk` lists them"

@@ -141,8 +141,10 @@ impl Inbox {
                 continue;
             };
             let path = self.spools.join(name);
-            let changed = fs::metadata(&path).and_then(|found| found.modified()).ok();
-            if changed
+            let modified_at = fs::metadata(&path)
+                .and_then(|metadata| metadata.modified())
+                .ok();
+            if modified_at
                 .and_then(|time| time.elapsed().ok())
                 .is_some_and(|age| age > SPOOL_LIFETIME)
             {
@@ -166,26 +168,27 @@ impl Inbox {
         files::remove_empty(&self.spools)
     }
 
-    fn record_dropped(&self, mark: [u8; 16]) -> Result<(), Problem> {
+    fn record_dropped(&self, hash: [u8; 16]) -> Result<(), Problem> {
         let path = self.dropped.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = files::read_or_empty(&path)?;
-        let (marks, torn) = known.as_chunks();
-        if marks.contains(&mark) {
+        let contents = files::read_or_empty(&path)?;
+        let (hashes, partial_hash) = contents.as_chunks();
+        if hashes.contains(&hash) {
             return Ok(());
         }
         // Append to the file where possible, since every replication drops a snapshot.
-        let written = if torn.is_empty() && (1..2 * MAX_DROPPED_SNAPSHOTS).contains(&marks.len()) {
-            let appended = File::options()
-                .append(true)
-                .open(&*path)
-                .and_then(|mut file| file.write_all(&mark).and_then(|()| file.sync_data()));
-            appended.map_err(files::failed("note a dropped snapshot"))
-        } else {
-            let kept = marks
-                .split_at(marks.len().saturating_sub(MAX_DROPPED_SNAPSHOTS))
-                .1;
-            files::replace(&path, &[kept.as_flattened(), &mark].concat())
-        };
+        let written =
+            if partial_hash.is_empty() && (1..2 * MAX_DROPPED_SNAPSHOTS).contains(&hashes.len()) {
+                let appended = File::options()
+                    .append(true)
+                    .open(&*path)
+                    .and_then(|mut file| file.write_all(&hash).and_then(|()| file.sync_data()));
+                appended.map_err(files::failed("note a dropped snapshot"))
+            } else {
+                let kept = hashes
+                    .split_at(hashes.len().saturating_sub(MAX_DROPPED_SNAPSHOTS))
+                    .1;
+                files::replace(&path, &[kept.as_flattened(), &hash].concat())
+            };
         match written {
             // A full disk must not prevent the drop, since dropping snapshots is what frees space.
             Err(problem) if problem.code == ProblemCode::NoSpace => Ok(()),
@@ -195,10 +198,10 @@ impl Inbox {
 }
 
 fn key_hash(key: PointKey) -> [u8; 16] {
-    let mut mark = [0; 16];
+    let mut hash = [0; 16];
     blake3::Hasher::new()
         .update(name_of(key).as_bytes())
         .finalize_xof()
-        .fill(&mut mark);
-    mark
+        .fill(&mut hash);
+    hash
 }

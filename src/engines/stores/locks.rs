@@ -58,12 +58,12 @@ impl<K: Ord + Copy> Locks<K> {
         &self,
         key: K,
         context: &CallContext,
-        ask: impl Fn(&CallContext),
+        notify_holder: impl Fn(&CallContext),
     ) -> Result<Guard<'_, K>, Problem> {
         let mut taken = self.lock();
         while let Some(holder) = taken.get(&key) {
             context.check()?;
-            ask(holder);
+            notify_holder(holder);
             taken = self
                 .released
                 .wait_timeout(taken, CANCEL_CHECK_INTERVAL)

@@ -83,15 +83,16 @@ pub(crate) fn read(
 
 /// Removes a manifest after its data. If that fails, a later sweep removes it.
 pub(crate) fn remove(home: &Path, server: ServerId, point: Option<RecoveryPointId>) {
-    let _swept_later = files::remove(&file_of(home, server, point));
-    let _has_others = files::remove_empty(&folder_of(home, server));
+    let _ = files::remove(&file_of(home, server, point));
+    // Fails if the folder has other manifests.
+    let _ = files::remove_empty(&folder_of(home, server));
 }
 
 /// Removes the old manifests of data that the pool lacks.
 pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
     let home = store.home();
     let is_old = |file: &Path| {
-        let modified = fs::metadata(file).and_then(|found| found.modified());
+        let modified = fs::metadata(file).and_then(|metadata| metadata.modified());
         modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > MAX_IDLE_TIME))
     };
     for server in files::names(&home.join(FOLDER))
@@ -99,24 +100,25 @@ pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
         .iter()
         .filter_map(|name| ServerId::parse(name))
     {
-        let mut old = files::names(&folder_of(&home, server))?;
-        old.retain(|name| is_old(&folder_of(&home, server).join(name)));
+        let mut old_names = files::names(&folder_of(&home, server))?;
+        old_names.retain(|name| is_old(&folder_of(&home, server).join(name)));
         let points = Vec::from_iter(
-            old.iter()
+            old_names
+                .iter()
                 .filter_map(|name| RecoveryPointId::parse(name.strip_suffix(".json")?)),
         );
-        let held = if points.is_empty() {
+        let snapshots = if points.is_empty() {
             Vec::new()
         } else {
             store.snapshots(server)?
         };
         for point in points
             .into_iter()
-            .filter(|point| held.iter().all(|other| other.point != *point))
+            .filter(|point| snapshots.iter().all(|other| other.point != *point))
         {
             remove(&home, server, Some(point));
         }
-        if old.iter().any(|name| name == VOLUME_FILE) && store.volume(server)?.is_none() {
+        if old_names.iter().any(|name| name == VOLUME_FILE) && store.volume(server)?.is_none() {
             remove(&home, server, None);
         }
     }

@@ -110,7 +110,7 @@ impl Pools {
         backing: &PoolSite,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _changing = held(&self.changing);
+        let _change_guard = held(&self.changing);
         self.finish_removal(name)?;
         let record = Record {
             name: name.to_owned(),
@@ -302,7 +302,7 @@ impl Pools {
         if let Some(store) = opened() {
             return Ok(store);
         }
-        let _changing = held(&self.changing);
+        let _change_guard = held(&self.changing);
         if let Some(store) = opened() {
             return Ok(store);
         }

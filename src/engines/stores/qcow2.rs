@@ -64,15 +64,15 @@ impl Qcow2 {
     }
 
     fn numbered_snapshots(&self, server: ServerId) -> Result<Vec<(u128, Snapshot)>, Problem> {
-        let mut found = Vec::new();
+        let mut snapshots = Vec::new();
         for point in self.tree.points(server)? {
             let label = files::read_or_empty(&self.tree.point((server, point)).join(LABEL_FILE))?;
             if let [guid, number] = *label.as_chunks().0 {
-                found.push((u128::from_be_bytes(number), Snapshot { point, guid }));
+                snapshots.push((u128::from_be_bytes(number), Snapshot { point, guid }));
             }
         }
-        found.sort_by_key(|(number, _)| *number);
-        Ok(found)
+        snapshots.sort_by_key(|(number, _)| *number);
+        Ok(snapshots)
     }
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
@@ -85,15 +85,15 @@ impl Qcow2 {
     ) -> Result<(), Problem> {
         let copied = bytes.unwrap_or_else(|| data_bytes(disk, context));
         let pool = self.capacity()?;
-        let need = copied.saturating_add(pool.reserve_bytes());
+        let needed = copied.saturating_add(pool.reserve_bytes());
         let free = pool.free_bytes;
-        if need <= free {
+        if needed <= free {
             return Ok(());
         }
         let free = format_bytes(free);
-        let need = format_bytes(need);
+        let needed = format_bytes(needed);
         let detail = format!(
-            "the pool has {free} free, and a snapshot of this disk needs about {need}; \
+            "the pool has {free} free, and a snapshot of this disk needs about {needed}; \
              make room in the pool"
         );
         Err(Problem::new(ProblemCode::NoSpace, detail))
@@ -116,13 +116,13 @@ impl Qcow2 {
         // The loop repeats only if one of the earlier snapshots was removed meanwhile.
         loop {
             let guids = Vec::from_iter(earlier.iter().map(|snapshot| snapshot.guid));
-            let (since, changes) = match copy(&DiskCopyRequest {
+            let (base_guid, changes) = match copy(&DiskCopyRequest {
                 target: &target,
                 guid,
                 earlier: &guids,
                 admit: &admit,
             })? {
-                Copied::Changes(since, changes) => (since, changes),
+                Copied::Changes(base_guid, changes) => (base_guid, changes),
                 Copied::Whole(reason) => {
                     reason.map_or(Ok(()), |text| {
                         files::replace(&folder.join(FULL_READ_REASON_FILE), text.as_bytes())
@@ -132,7 +132,7 @@ impl Qcow2 {
             };
             let base = earlier
                 .iter()
-                .find(|snapshot| snapshot.guid == since)
+                .find(|snapshot| snapshot.guid == base_guid)
                 .map(|base| (server, base.point));
             let base = self.tree.point(base.ok_or_else(|| no_volume(server))?);
             let extend = || {
@@ -141,7 +141,7 @@ impl Qcow2 {
                 Disk::open(&base.join(FILES_DIR))?.extend(&files, &changes, length, context)
             };
             match extend() {
-                Err(_) if !base.exists() => earlier.retain(|snapshot| snapshot.guid != since),
+                Err(_) if !base.exists() => earlier.retain(|snapshot| snapshot.guid != base_guid),
                 result => return result.map_err(failed("write the snapshot")),
             }
             files::remove(&files.join(layers::FOLDER))?;
@@ -267,7 +267,7 @@ impl VolumeStore for Qcow2 {
             let guid = files::random()?;
             files::make_folder(&target)?;
             // An ISO never changes, so it is shared and not copied.
-            if fs::symlink_metadata(volume.join(ISO)).is_ok_and(|found| found.is_file()) {
+            if fs::symlink_metadata(volume.join(ISO)).is_ok_and(|metadata| metadata.is_file()) {
                 layers::link_or_copy(&volume.join(ISO), &target.join(ISO), context)
                     .map_err(failed("keep the ISO"))?;
             }
@@ -391,11 +391,11 @@ pub(crate) fn data_bytes(disk: &Path, context: &CallContext) -> u64 {
     measure
         .args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"])
         .arg(disk);
-    let said = program::run(&mut measure, context).unwrap_or_default();
-    let data = said
+    let output = program::run(&mut measure, context).unwrap_or_default();
+    let required_bytes = output
         .lines()
         .find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
-    data.unwrap_or_else(|| files::allocated(disk))
+    required_bytes.unwrap_or_else(|| files::allocated(disk))
 }
 
 /// Copies the folder of a snapshot into an empty one, with the disk as one raw file.

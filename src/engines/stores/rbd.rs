@@ -96,13 +96,13 @@ impl SharedPool {
         admit: impl FnOnce(&str) -> Result<(), Problem>,
     ) -> Result<String, Problem> {
         let trial = folder.with_extension("trial");
-        let proved = Ceph::set_up(&trial, access, key).and_then(|ceph| {
-            let refused = |problem| ceph.refusal(key, "an image of ", problem);
+        let verified = Ceph::set_up(&trial, access, key).and_then(|ceph| {
+            let to_refusal = |problem| ceph.refusal(key, "an image of ", problem);
             device::try_image(&ceph)
-                .map_err(refused)
+                .map_err(to_refusal)
                 .map(|()| ceph.clone())
         });
-        let mut ceph = files::remove(&trial).and(proved)?;
+        let mut ceph = files::remove(&trial).and(verified)?;
         admit(&ceph.location())?;
         match Ceph::open(folder) {
             Ok(old) if old.location() == ceph.location() && old.access.user == access.user => {
@@ -200,8 +200,8 @@ impl SharedPool {
                 "Ceph takes no writes; see `palisade alerts`",
             ));
         }
-        let open = held(&self.stores).get(&server).cloned();
-        open.map_or_else(
+        let open_store = held(&self.stores).get(&server).cloned();
+        open_store.map_or_else(
             || self.lock(server).and_then(|_lock| self.connect(server)),
             Ok,
         )
@@ -216,7 +216,11 @@ impl SharedPool {
 
     /// Claims an image for this host, and connects it. A running guest is stopped if another host
     /// may have written meanwhile. If no guest runs, the image is grown as needed.
-    pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
+    pub fn attach(
+        &self,
+        attachment: &Attachment,
+        end_guest: Option<EndGuest<'_>>,
+    ) -> Result<(), Problem> {
         let Attachment {
             epoch_token: EpochToken { server, epoch },
             engine,
@@ -224,7 +228,7 @@ impl SharedPool {
             is_new,
             is_restore_test,
             ..
-        } = *wanted;
+        } = *attachment;
         let _lock = self.lock(server)?;
         let claims = self.claims(server);
         let device = self.device(server);
@@ -247,10 +251,10 @@ impl SharedPool {
             // notice that it was fenced.
             let is_fenced = !claims.has_client(&entries, &device.image);
             if is_fenced || claims.is_taken(&entries, opened_in) || device.is_dead() {
-                guest
-                    .map_or(Ok(()), |end| end())
+                end_guest
+                    .map_or(Ok(()), |end_guest| end_guest())
                     .and_then(|()| self.disconnect(server, Duration::ZERO))?;
-            } else if guest.is_none() {
+            } else if end_guest.is_none() {
                 let Capacity {
                     total_bytes,
                     free_bytes,
@@ -272,14 +276,14 @@ impl SharedPool {
 
     /// Takes over an image from a removed host. Returns `None` if it had nothing to keep, and is
     /// gone.
-    pub fn inherit(&self, wanted: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
-        let server = wanted.epoch_token.server;
-        let _lock = self.lock(wanted.epoch_token.server)?;
-        if wanted.engine.is_none() && self.is_full() {
-            return self.discard(wanted.epoch_token).map(|()| None);
+    pub fn inherit(&self, orphan: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
+        let server = orphan.epoch_token.server;
+        let _lock = self.lock(orphan.epoch_token.server)?;
+        if orphan.engine.is_none() && self.is_full() {
+            return self.discard(orphan.epoch_token).map(|()| None);
         }
-        let epoch = self.claims(server).inherit(wanted.epoch_token.epoch)?;
-        let kept = wanted
+        let epoch = self.claims(server).inherit(orphan.epoch_token.epoch)?;
+        let kept = orphan
             .engine
             .zip(self.ceph.size(&self.device(server).image)?);
         let (engine, bytes) = kept.unwrap_or((EngineKind::Lxc, 0));
@@ -358,8 +362,8 @@ impl SharedPool {
                 },
             )?;
         }
-        if let Some(open) = held(&self.stores).get(&server) {
-            return Ok(Arc::clone(open));
+        if let Some(open_store) = held(&self.stores).get(&server) {
+            return Ok(Arc::clone(open_store));
         }
         // The quotas in an image are Palisade's, whichever host has switched them on.
         records::provide(&device.folder.join(super::pools::QUOTA_MARKER), &[])?;
@@ -417,14 +421,15 @@ impl SharedPool {
 
     /// Disconnects all images, which stay this host's. Call it before the network goes down.
     pub(super) fn disconnect_all(&self) -> Result<(), Problem> {
-        let all = self.servers();
-        let timeout = if all.is_empty() || self.probe().is_ok() {
+        let servers = self.servers();
+        let timeout = if servers.is_empty() || self.probe().is_ok() {
             FLUSH_TIMEOUT
         } else {
             Duration::ZERO
         };
         Vec::from_iter(
-            all.into_iter()
+            servers
+                .into_iter()
                 .map(|server| self.disconnect(server, timeout)),
         )
         .into_iter()
@@ -432,14 +437,18 @@ impl SharedPool {
     }
 
     /// Ends a guest whose image can never write again. Its next start connects the image again.
-    pub(crate) fn drop_if_dead(&self, server: ServerId, end: EndGuest<'_>) -> Result<(), Problem> {
+    pub(crate) fn drop_if_dead(
+        &self,
+        server: ServerId,
+        end_guest: EndGuest<'_>,
+    ) -> Result<(), Problem> {
         let Some(_lock) = self.locks.try_acquire(server) else {
             return Ok(());
         };
         if !self.device(server).is_dead() {
             return Ok(());
         }
-        end()?;
+        end_guest()?;
         self.disconnect(server, Duration::ZERO)
     }
 
@@ -497,7 +506,7 @@ impl SharedPool {
             let has_data = store
                 .map(|store| store.servers())
                 .transpose()?
-                .is_some_and(|all| all.contains(&server));
+                .is_some_and(|servers| servers.contains(&server));
             let stage = if has_data {
                 Stage::Left
             } else {

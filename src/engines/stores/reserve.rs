@@ -18,11 +18,12 @@ const MAX_RESERVE_BYTES: u64 = 4 << 30;
 impl Capacity {
     /// The size of the file system of a folder.
     pub(crate) fn of(folder: &Path) -> Result<Self, Problem> {
-        let found = rustix::fs::statvfs(folder).map_err(io::Error::from);
-        let found = found.map_err(failed(format_args!("measure {}", folder.display())))?;
+        let file_system = rustix::fs::statvfs(folder).map_err(io::Error::from);
+        let file_system =
+            file_system.map_err(failed(format_args!("measure {}", folder.display())))?;
         Ok(Self {
-            total_bytes: found.f_blocks * found.f_frsize,
-            free_bytes: found.f_bavail * found.f_frsize,
+            total_bytes: file_system.f_blocks * file_system.f_frsize,
+            free_bytes: file_system.f_bavail * file_system.f_frsize,
         })
     }
 

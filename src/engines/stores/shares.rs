@@ -64,12 +64,12 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
     let change = |(claim, headroom): (&Claim, u64)| {
         // `headrooms` holds an eighth back, which covers this tolerance.
         let tolerance = (headroom.saturating_sub(margin) / 8).max(MIN_CHANGE_BYTES);
-        let is_close = |present: u64| match headroom == claim.wanted() {
-            true => present == headroom,
-            false => present <= claim.wanted() && present.abs_diff(headroom) <= tolerance,
+        let is_close = |current: u64| match headroom == claim.wanted() {
+            true => current == headroom,
+            false => current <= claim.wanted() && current.abs_diff(headroom) <= tolerance,
         };
-        let stays = claim.quota.headroom().is_some_and(is_close) && !claim.quota.is_uneven;
-        (!stays).then_some((
+        let is_unchanged = claim.quota.headroom().is_some_and(is_close) && !claim.quota.is_uneven;
+        (!is_unchanged).then_some((
             claim.quota.server,
             claim.quota.used_bytes.saturating_add(headroom),
         ))
@@ -84,8 +84,8 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
 /// The free bytes that spare copies must leave to a pool's servers: their margins, and all that
 /// their disks can still take. Disks that are larger together than the pool promise nothing.
 pub fn promised_bytes(pool: Capacity, claims: &[Claim]) -> u64 {
-    let fixed = || claims.iter().filter(|claim| claim.disk_bytes.is_some());
-    let sizes = fixed()
+    let fixed_size_claims = || claims.iter().filter(|claim| claim.disk_bytes.is_some());
+    let sizes = fixed_size_claims()
         .filter_map(|claim| claim.disk_bytes)
         .fold(pool.reserve_bytes(), u64::saturating_add);
     let margin = pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64;
@@ -101,7 +101,7 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     let free = pool.free_bytes.saturating_sub(unwritten);
     let reserve = pool.reserve_bytes();
     let full_margin = |claim: &Claim| margin.min(claim.wanted());
-    let kept = |claim: &Claim| {
+    let remaining_margin = |claim: &Claim| {
         claim
             .quota
             .headroom()
@@ -109,9 +109,9 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
             .min(full_margin(claim))
     };
     let mut shares: Vec<_> = claims.iter().map(|claim| (claim, 0)).collect();
-    let left = |shares: &[(&Claim, u64)]| {
+    let unassigned = |shares: &[(&Claim, u64)]| {
         free.saturating_sub(reserve)
-            .saturating_sub(shares.iter().map(|(_, given)| given).sum())
+            .saturating_sub(shares.iter().map(|(_, share)| share).sum())
     };
 
     // What is left of the margins stays, even if that takes half of the reserve. Unwritten bytes do
@@ -119,37 +119,39 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     divide(
         &mut shares,
         pool.free_bytes - pool.free_bytes.min(reserve) / 2,
-        kept,
+        remaining_margin,
     );
     // Refill the margins. A server that has used up its own margin comes last.
-    let mut amount = left(&shares);
-    let mut waiting = Vec::from_iter(&mut shares);
-    waiting.sort_by_key(|(claim, _)| (Reverse(kept(claim)), claim.quota.used_bytes));
-    for (claim, given) in waiting {
-        let more = (full_margin(claim) - *given).min(amount);
-        *given += more;
-        amount -= more;
+    let mut amount = unassigned(&shares);
+    let mut refill_order = Vec::from_iter(&mut shares);
+    refill_order
+        .sort_by_key(|(claim, _)| (Reverse(remaining_margin(claim)), claim.quota.used_bytes));
+    for (claim, share) in refill_order {
+        let extra = (full_margin(claim) - *share).min(amount);
+        *share += extra;
+        amount -= extra;
     }
     // Servers with a disk of a fixed size were promised that size, so they get most of the rest.
-    let rest = left(&shares) / 8 * 7;
+    let rest = unassigned(&shares) / 8 * 7;
     let unused = divide(&mut shares, rest / 4 * 3, |claim| {
         claim.disk_bytes.map_or(0, |_| claim.wanted())
     });
     divide(&mut shares, rest / 4 + unused, Claim::wanted);
-    shares.into_iter().map(|(_, given)| given).collect()
+    shares.into_iter().map(|(_, share)| share).collect()
 }
 
-/// Divides `amount` equally among the shares, each up to its limit `most`. Returns the remainder.
-fn divide(shares: &mut [(&Claim, u64)], mut amount: u64, most: impl Fn(&Claim) -> u64) -> u64 {
-    let mut waiting = Vec::from_iter(shares);
-    waiting.sort_by_key(|(claim, given)| Reverse(most(claim).saturating_sub(*given)));
+/// Divides `amount` equally among the shares, each up to `limit_of` its claim. Returns the
+/// remainder.
+fn divide(shares: &mut [(&Claim, u64)], mut amount: u64, limit_of: impl Fn(&Claim) -> u64) -> u64 {
+    let mut sorted = Vec::from_iter(shares);
+    sorted.sort_by_key(|(claim, share)| Reverse(limit_of(claim).saturating_sub(*share)));
     // The share that can take least comes first, so that the others get what it leaves.
-    for (others, (claim, given)) in waiting.into_iter().enumerate().rev() {
-        let more = most(claim)
-            .saturating_sub(*given)
-            .min(amount / (others as u64 + 1));
-        *given += more;
-        amount -= more;
+    for (shares_left, (claim, share)) in sorted.into_iter().enumerate().rev() {
+        let extra = limit_of(claim)
+            .saturating_sub(*share)
+            .min(amount / (shares_left as u64 + 1));
+        *share += extra;
+        amount -= extra;
     }
     amount
 }

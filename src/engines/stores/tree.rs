@@ -58,7 +58,7 @@ pub(crate) fn bad_stream(what: impl std::fmt::Display) -> Problem {
 /// Whether this is the name of a snapshot that is dropped and not yet removed.
 fn is_dropped(name: &str) -> bool {
     name.split_once('.')
-        .is_some_and(|(key, end)| end == DROPPED_EXTENSION && key_of(key).is_some())
+        .is_some_and(|(key, extension)| extension == DROPPED_EXTENSION && key_of(key).is_some())
 }
 
 /// Whether an entry of one of the [`FOLDERS`] is only what an interrupted call has left.
@@ -179,12 +179,12 @@ impl Tree {
             .cancel_holder_and_acquire(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
         let point = self.point(key);
-        let gone = self.point(key).with_extension(DROPPED_EXTENSION);
+        let dropped_path = self.point(key).with_extension(DROPPED_EXTENSION);
         if point.exists() {
-            (self.remove)(&gone)?;
-            files::rename(&point, &gone)?;
+            (self.remove)(&dropped_path)?;
+            files::rename(&point, &dropped_path)?;
         }
-        self.remove_or_leave(&gone);
+        self.remove_or_leave(&dropped_path);
         Ok(())
     }
 
@@ -219,17 +219,19 @@ impl Tree {
             .find_map(|name| ServerId::parse(name))
             .map(Content::Volume);
         let point = names("points")?.iter().find_map(|name| key_of(name));
-        let mut found = volume.or(point.map(|(server, point)| Content::Snapshot(server, point)));
+        let mut content = volume.or(point.map(|(server, point)| Content::Snapshot(server, point)));
         for folder in FOLDERS {
-            found = found.or(Content::foreign_content_in(
+            content = content.or(Content::foreign_content_in(
                 &self.home.join(folder),
                 |name| is_leftover(folder, name),
             )?);
         }
-        let beside = Content::foreign_content_in(&self.home, |name| {
+        let foreign_in_home = Content::foreign_content_in(&self.home, |name| {
             ["spools", manifests::FOLDER].contains(&name) || FOLDERS.contains(&name)
         })?;
-        Ok(found.or(beside).or(self.inbox.foreign_content()?))
+        Ok(content
+            .or(foreign_in_home)
+            .or(self.inbox.foreign_content()?))
     }
 
     pub(super) fn clear(&self) -> Result<(), Problem> {

@@ -122,8 +122,8 @@ fn numeric_properties<const N: usize>(
     properties: [&str; N],
 ) -> Result<[u64; N], Problem> {
     let text = zfs(&["get", "-Hp", "-o", "value", &properties.join(","), dataset])?;
-    let found: Vec<u64> = text.lines().filter_map(|line| line.parse().ok()).collect();
-    found.try_into().map_err(|_| {
+    let values: Vec<u64> = text.lines().filter_map(|line| line.parse().ok()).collect();
+    values.try_into().map_err(|_| {
         Problem::new(
             ProblemCode::EngineFailed,
             format!("ZFS names no sizes: {text}"),
@@ -196,9 +196,9 @@ impl Zfs {
     fn new_dataset_name(
         &self,
         server: ServerId,
-        family: &ServerDatasets,
+        datasets: &ServerDatasets,
     ) -> Result<String, Problem> {
-        if family.parent.is_none() {
+        if datasets.parent.is_none() {
             zfs(&["create", "-o", "mountpoint=none", &self.parent(server)])?;
         }
         Ok(format!(
@@ -213,23 +213,27 @@ impl Zfs {
     fn retire_draft_and_volume(
         &self,
         server: ServerId,
-        family: &ServerDatasets,
+        datasets: &ServerDatasets,
     ) -> Result<(), Problem> {
-        for line in family.lines.iter().filter(|line| line.is_writable()) {
-            zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
-            cleanup::unmount(&line.name, &self.folder(server))?;
+        for dataset in datasets
+            .lines
+            .iter()
+            .filter(|dataset| dataset.is_writable())
+        {
+            zfs(&["set", &format!("{ROLE}=draft"), &dataset.name])?;
+            cleanup::unmount(&dataset.name, &self.folder(server))?;
             // Lift the quota, which would also block the rollback, and streams that arrive in this
             // dataset.
-            zfs(&["set", "refquota=none", &line.name])?;
+            zfs(&["set", "refquota=none", &dataset.name])?;
             // Another program's later bookmark prevents the rollback. The data is then freed when
             // the dataset is destroyed.
-            if let Some(Err(problem)) = family
-                .last_snapshot_of(&line.name)
+            if let Some(Err(problem)) = datasets
+                .last_snapshot_of(&dataset.name)
                 .map(|last| zfs(&["rollback", &last.name]))
             {
                 self.warn(server, problem.detail);
             }
-            zfs(&["inherit", ROLE, &line.name])?;
+            zfs(&["inherit", ROLE, &dataset.name])?;
         }
         Ok(())
     }
@@ -242,29 +246,29 @@ impl Zfs {
         point: RecoveryPointId,
         problem: Problem,
     ) -> Result<(), Problem> {
-        let family = self.read_datasets(server)?;
-        if family.find_point(point).is_some() {
+        let datasets = self.read_datasets(server)?;
+        if datasets.find_point(point).is_some() {
             return Err(problem);
         }
-        let Some(line) = family.lines.iter().find(|line| line.is_writable()) else {
+        let Some(dataset) = datasets.lines.iter().find(|dataset| dataset.is_writable()) else {
             return Ok(());
         };
         for _ in 1..MAX_TRIES {
-            if mount(&line.name, &self.folder(server)).is_ok() {
+            if mount(&dataset.name, &self.folder(server)).is_ok() {
                 return Ok(());
             }
             std::thread::sleep(BUSY_RETRY_DELAY);
         }
-        mount(&line.name, &self.folder(server))
+        mount(&dataset.name, &self.folder(server))
     }
 
     /// The arguments of `zfs send` that name the snapshots.
     fn names_of(&self, header: &StreamHeader) -> Result<Vec<String>, Problem> {
-        self.with_datasets(header.server, |family| {
+        self.with_datasets(header.server, |datasets| {
             let name = |point| {
-                family
+                datasets
                     .find_point(point)
-                    .map(|mark| mark.name.clone())
+                    .map(|zfs_snapshot| zfs_snapshot.name.clone())
                     .ok_or_else(|| no_snapshot(point))
             };
             Ok(match header.base {
@@ -283,26 +287,26 @@ impl Zfs {
     fn receiving_dataset(
         &self,
         header: &StreamHeader,
-        family: &ServerDatasets,
-        refused: Option<&str>,
+        datasets: &ServerDatasets,
+        refused_dataset: Option<&str>,
     ) -> Result<String, Problem> {
         let Some(base) = header.base else {
-            return self.new_dataset_name(header.server, family);
+            return self.new_dataset_name(header.server, datasets);
         };
-        let mark = family
+        let zfs_snapshot = datasets
             .find_point(base.point)
             .ok_or_else(|| no_snapshot(base.point))?;
-        if family.can_receive_after(mark) && refused != Some(&mark.line) {
-            return Ok(mark.line.clone());
+        if datasets.can_receive_after(zfs_snapshot) && refused_dataset != Some(&zfs_snapshot.line) {
+            return Ok(zfs_snapshot.line.clone());
         }
         if self.is_sending(header.server) {
             let detail = "the target is sending a recovery point of the same server; try again when it is done";
             return Err(Problem::new(ProblemCode::EngineFailed, detail));
         }
-        let line = self.new_dataset_name(header.server, family)?;
-        zfs(&["clone", &mark.name, &line])?;
-        zfs(&["promote", &line])?;
-        Ok(line)
+        let dataset = self.new_dataset_name(header.server, datasets)?;
+        zfs(&["clone", &zfs_snapshot.name, &dataset])?;
+        zfs(&["promote", &dataset])?;
+        Ok(dataset)
     }
 
     /// Feeds a stream to `zfs receive`, and returns the name of the dataset that received it.
@@ -314,15 +318,15 @@ impl Zfs {
     ) -> Result<String, Problem> {
         let mut start = Vec::new();
         let mut tries = 0;
-        let mut refused = None;
+        let mut refused_dataset = None;
         loop {
             self.clean_up_locked(header.server);
             let mut can_repeat = true;
-            let mut offered = None;
-            let line = self.with_datasets(header.server, |family| {
-                self.receiving_dataset(header, family, refused.as_deref())
+            let mut target_dataset = None;
+            let dataset = self.with_datasets(header.server, |datasets| {
+                self.receiving_dataset(header, datasets, refused_dataset.as_deref())
             });
-            let result = line.and_then(|line| {
+            let result = dataset.and_then(|dataset| {
                 if start.is_empty() {
                     input
                         .take(START_BYTES)
@@ -330,12 +334,12 @@ impl Zfs {
                         .map_err(files::failed("read the stream"))?;
                     check_start(&start, header)?;
                 }
-                offered = Some(line.clone());
+                target_dataset = Some(dataset.clone());
                 let mut receive = command("zfs");
                 receive
                     .args(["receive", "-u"])
-                    .arg(partial_snapshot_name(&line, header));
-                let fed = program::write_to("zfs receive", &mut receive, context, |pipe| {
+                    .arg(partial_snapshot_name(&dataset, header));
+                let result = program::write_to("zfs receive", &mut receive, context, |pipe| {
                     pipe.write_all(&start)?;
                     while let chunk @ [_, ..] = input.fill_buf()? {
                         can_repeat = false;
@@ -344,17 +348,20 @@ impl Zfs {
                     }
                     Ok(())
                 });
-                fed.map(|()| line)
+                result.map(|()| dataset)
             });
             tries += 1;
-            let says = |words: &&str| {
+            let error_contains = |phrase: &&str| {
                 result
                     .as_ref()
-                    .is_err_and(|problem| problem.detail.contains(words))
+                    .is_err_and(|problem| problem.detail.contains(phrase))
             };
-            if can_repeat && refused.is_none() && TARGET_CHANGED_ERRORS.iter().any(says) {
-                refused = offered;
-            } else if can_repeat && tries < MAX_TRIES && says(&"is busy") {
+            if can_repeat
+                && refused_dataset.is_none()
+                && TARGET_CHANGED_ERRORS.iter().any(error_contains)
+            {
+                refused_dataset = target_dataset;
+            } else if can_repeat && tries < MAX_TRIES && error_contains(&"is busy") {
                 // After a service was killed, ZFS stays busy with its stream for a moment.
                 std::thread::sleep(BUSY_RETRY_DELAY);
                 context.check()?;
@@ -370,14 +377,14 @@ impl Zfs {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let line = self.feed_zfs_receive(header, input, context)?;
-        let part = partial_snapshot_name(&line, header);
+        let dataset = self.feed_zfs_receive(header, input, context)?;
+        let part = partial_snapshot_name(&dataset, header);
         input.approve()?;
         self.with_datasets(header.server, |_| {
             zfs(&[
                 "rename",
                 &part,
-                &format!("{line}@{}", header.snapshot.point),
+                &format!("{dataset}@{}", header.snapshot.point),
             ])
             .map(drop)
         })
@@ -390,23 +397,24 @@ impl Zfs {
         key: PointKey,
         context: &CallContext,
     ) -> Result<String, Problem> {
-        let (of, point) = key;
+        let (source_server, point) = key;
         let snapshot = self
-            .snapshots(of)?
+            .snapshots(source_server)?
             .into_iter()
             .find(|snapshot| snapshot.point == point);
         let header = StreamHeader {
-            server: of,
+            server: source_server,
             snapshot: snapshot.ok_or_else(|| no_snapshot(point))?,
             base: None,
         };
         let total = self.estimate(&header, context)?;
         self.capacity()?
             .admit("a copy of the recovery point", total)?;
-        let line = self.with_datasets(server, |family| self.new_dataset_name(server, family))?;
+        let dataset =
+            self.with_datasets(server, |datasets| self.new_dataset_name(server, datasets))?;
         program::write_to(
             "zfs receive",
-            command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
+            command("zfs").args(["receive", "-u", &format!("{dataset}@part-copy")]),
             context,
             |pipe| {
                 let mut out = ProgressWriter {
@@ -424,7 +432,7 @@ impl Zfs {
                 }
             },
         )?;
-        Ok(line)
+        Ok(dataset)
     }
 
     fn replace_draft(
@@ -433,10 +441,10 @@ impl Zfs {
         origin: Origin,
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
-        self.with_datasets(server, |family| {
-            match family.dataset_with_role(Role::Volume) {
+        self.with_datasets(server, |datasets| {
+            match datasets.dataset_with_role(Role::Volume) {
                 Some(_) => Err(volume_exists_error(server)),
-                None => self.retire_draft_and_volume(server, family),
+                None => self.retire_draft_and_volume(server, datasets),
             }
         })?;
         let result = self.create_draft_dataset(server, origin, context);
@@ -456,11 +464,11 @@ impl Zfs {
         let options = properties.map(|property| ["-o", property]);
         if let Origin::CopyOf(key) = origin {
             let _guard = self.receiving.wait(server, context)?;
-            let line = self.copy(server, key, context)?;
+            let dataset = self.copy(server, key, context)?;
             for property in properties {
-                zfs(&["set", property, &line])?;
+                zfs(&["set", property, &dataset])?;
             }
-            return mount(&line, &self.folder(server));
+            return mount(&dataset, &self.folder(server));
         }
         // An empty draft gets a limit, since `statfs` there does not show the size of the pool.
         let pool = matches!(origin, Origin::Empty)
@@ -468,10 +476,10 @@ impl Zfs {
             .transpose()?;
         pool.map_or(Ok(()), |pool| pool.admit("a new volume", MIN_DRAFT_BYTES))?;
         let limit = pool.map(|pool| format!("refquota={}", pool.spare_bytes()));
-        self.with_datasets(server, |family| {
+        self.with_datasets(server, |datasets| {
             let origin = match &origin {
                 Origin::OwnSnapshot(point) => Some(
-                    &family
+                    &datasets
                         .find_point(*point)
                         .ok_or_else(|| no_snapshot(*point))?
                         .name,
@@ -479,18 +487,18 @@ impl Zfs {
                 Origin::Image(name) => Some(name),
                 Origin::Empty | Origin::CopyOf(_) => None,
             };
-            let line = self.new_dataset_name(server, family)?;
-            let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
-            make.extend(options.as_flattened());
-            make.extend(limit.iter().flat_map(|limit| ["-o", limit.as_str()]));
-            make.extend(
+            let dataset = self.new_dataset_name(server, datasets)?;
+            let mut arguments = vec![if origin.is_some() { "clone" } else { "create" }];
+            arguments.extend(options.as_flattened());
+            arguments.extend(limit.iter().flat_map(|limit| ["-o", limit.as_str()]));
+            arguments.extend(
                 origin
                     .map(String::as_str)
                     .into_iter()
-                    .chain([line.as_str()]),
+                    .chain([dataset.as_str()]),
             );
-            call("zfs", &make, context)?;
-            mount(&line, &self.folder(server))
+            call("zfs", &arguments, context)?;
+            mount(&dataset, &self.folder(server))
         })
     }
 }
@@ -535,11 +543,11 @@ impl VolumeStore for Zfs {
     }
 
     fn volume(&self, server: ServerId) -> Result<Option<PathBuf>, Problem> {
-        self.with_datasets(server, |family| {
-            let Some(line) = family.dataset_with_role(Role::Volume) else {
+        self.with_datasets(server, |datasets| {
+            let Some(dataset) = datasets.dataset_with_role(Role::Volume) else {
                 return Ok(None);
             };
-            mount(&line.name, &self.folder(server)).map(|()| Some(self.folder(server)))
+            mount(&dataset.name, &self.folder(server)).map(|()| Some(self.folder(server)))
         })
     }
 
@@ -551,7 +559,7 @@ impl VolumeStore for Zfs {
     ) -> Result<PathBuf, Problem> {
         let origin = match from {
             None => Origin::Empty,
-            Some((of, point)) if of == server => Origin::OwnSnapshot(point),
+            Some((source_server, point)) if source_server == server => Origin::OwnSnapshot(point),
             Some(key) => Origin::CopyOf(key),
         };
         self.replace_draft(server, origin, context)
@@ -567,20 +575,20 @@ impl VolumeStore for Zfs {
     }
 
     fn finish(&self, server: ServerId) -> Result<PathBuf, Problem> {
-        self.with_datasets(server, |family| {
-            let line = family
+        self.with_datasets(server, |datasets| {
+            let dataset = datasets
                 .dataset_with_role(Role::Volume)
-                .or(family.dataset_with_role(Role::Draft))
+                .or(datasets.dataset_with_role(Role::Draft))
                 .ok_or_else(|| no_volume(server))?;
             // ZFS writes in order: when the property is on the disk, so are the files.
-            zfs(&["set", &format!("{ROLE}=volume"), &line.name])?;
-            mount(&line.name, &self.folder(server)).map(|()| self.folder(server))
+            zfs(&["set", &format!("{ROLE}=volume"), &dataset.name])?;
+            mount(&dataset.name, &self.folder(server)).map(|()| self.folder(server))
         })
     }
 
     fn wipe(&self, server: ServerId) -> Result<(), Problem> {
-        self.with_datasets(server, |family| {
-            self.retire_draft_and_volume(server, family)
+        self.with_datasets(server, |datasets| {
+            self.retire_draft_and_volume(server, datasets)
         })?;
         self.clean_up(server);
         Ok(())
@@ -593,7 +601,7 @@ impl VolumeStore for Zfs {
         _: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        self.snapshot_paused(server, point, &|instant| instant(), context)
+        self.snapshot_paused(server, point, &|take_snapshot| take_snapshot(), context)
     }
 
     fn snapshot_paused(
@@ -604,17 +612,17 @@ impl VolumeStore for Zfs {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let _guard = self.inbox().reserve(server, point, context)?;
-        self.with_datasets(server, |family| {
-            if family.find_point(point).is_some() {
+        self.with_datasets(server, |datasets| {
+            if datasets.find_point(point).is_some() {
                 return Ok(());
             }
-            let line = family
+            let dataset = datasets
                 .dataset_with_role(Role::Volume)
                 .ok_or_else(|| no_volume(server))?;
             pause(&mut || {
                 call(
                     "zfs",
-                    &["snapshot", &format!("{}@{point}", line.name)],
+                    &["snapshot", &format!("{}@{point}", dataset.name)],
                     context,
                 )
                 .map(drop)
@@ -632,16 +640,17 @@ impl VolumeStore for Zfs {
     }
 
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
-        let family = self.read_datasets(server)?;
-        let line = family
+        let datasets = self.read_datasets(server)?;
+        let dataset = datasets
             .dataset_with_role(Role::Volume)
             .ok_or_else(|| no_volume(server))?;
-        let [referenced] = numeric_properties(&line.name, ["referenced"])?;
+        let [referenced] = numeric_properties(&dataset.name, ["referenced"])?;
         let free = self.capacity()?.free_bytes;
         // Only OpenZFS knows what was written since the last snapshot.
-        let is_alone = line.origin.is_none() && family.last_snapshot_of(&line.name).is_none();
+        let is_alone =
+            dataset.origin.is_none() && datasets.last_snapshot_of(&dataset.name).is_none();
         let written = || {
-            numeric_properties(&line.name, ["written"])
+            numeric_properties(&dataset.name, ["written"])
                 .ok()
                 .map(|[written]| written)
         };
@@ -658,8 +667,8 @@ impl VolumeStore for Zfs {
     }
 
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
-        self.with_datasets(server, |family| {
-            Ok(family
+        self.with_datasets(server, |datasets| {
+            Ok(datasets
                 .marks
                 .iter()
                 .filter_map(ZfsSnapshot::snapshot)
@@ -670,15 +679,15 @@ impl VolumeStore for Zfs {
     /// A base must be an earlier snapshot of the same dataset. So a clone is promoted first, which
     /// moves its origin's snapshots into it.
     fn bases(&self, server: ServerId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
-        let promote = |family: &ServerDatasets| {
-            let line = family
+        let promote = |datasets: &ServerDatasets| {
+            let dataset = datasets
                 .find_point(point)
-                .and_then(|mark| family.dataset_of(mark));
+                .and_then(|zfs_snapshot| datasets.dataset_of(zfs_snapshot));
             let is_own = |origin: &str| self.owner_of(origin) == Some(server);
-            let clone = line.filter(|line| {
-                line.origin.as_deref().is_some_and(is_own) && !self.is_sending(server)
+            let clone = dataset.filter(|dataset| {
+                dataset.origin.as_deref().is_some_and(is_own) && !self.is_sending(server)
             });
-            Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
+            Ok(clone.is_some_and(|dataset| zfs(&["promote", &dataset.name]).is_ok()))
         };
         if let Some(_guard) = self.receiving.try_acquire(server) {
             for _ in 0..MAX_CLEANUP_STEPS {
@@ -687,16 +696,18 @@ impl VolumeStore for Zfs {
                 }
             }
         }
-        self.with_datasets(server, |family| {
-            let wanted = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
-            let earlier = family
+        self.with_datasets(server, |datasets| {
+            let wanted = datasets
+                .find_point(point)
+                .ok_or_else(|| no_snapshot(point))?;
+            let earlier = datasets
                 .marks
                 .iter()
                 .rev()
-                .skip_while(|mark| mark.name != wanted.name)
+                .skip_while(|zfs_snapshot| zfs_snapshot.name != wanted.name)
                 .skip(1);
             Ok(earlier
-                .filter(|mark| mark.line == wanted.line)
+                .filter(|zfs_snapshot| zfs_snapshot.line == wanted.line)
                 .filter_map(ZfsSnapshot::snapshot)
                 .collect())
         })
@@ -716,11 +727,11 @@ impl VolumeStore for Zfs {
             return Ok(size);
         }
         // zfs-fuse has no dry run, so use the growth since the base, which is a lower bound.
-        self.with_datasets(header.server, |family| {
+        self.with_datasets(header.server, |datasets| {
             let size = |of: Snapshot| {
-                family
+                datasets
                     .find_point(of.point)
-                    .map_or(0, |mark| mark.referenced_bytes)
+                    .map_or(0, |zfs_snapshot| zfs_snapshot.referenced_bytes)
             };
             Ok(size(header.snapshot).saturating_sub(header.base.map_or(0, size)))
         })
@@ -758,20 +769,20 @@ impl VolumeStore for Zfs {
     }
 
     fn remove_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
-        self.with_datasets(server, |family| {
-            let Some(mark) = family.find_point(point) else {
+        self.with_datasets(server, |datasets| {
+            let Some(zfs_snapshot) = datasets.find_point(point) else {
                 return Ok(());
             };
             // Do not rename a held snapshot, since the program that holds it releases it by name.
             // Do not rename an image in use either, since zfs-fuse would unmount its servers'
             // volumes.
-            if mark.is_held || self.is_image_in_use(server, point, mark)? {
-                return zfs(&["destroy", "-d", &mark.name]).map(drop);
+            if zfs_snapshot.is_held || self.is_image_in_use(server, point, zfs_snapshot)? {
+                return zfs(&["destroy", "-d", &zfs_snapshot.name]).map(drop);
             }
             match zfs(&[
                 "rename",
-                &mark.name,
-                &format!("{}@{}", mark.line, dropped_label(mark.guid)),
+                &zfs_snapshot.name,
+                &format!("{}@{}", zfs_snapshot.line, dropped_label(zfs_snapshot.guid)),
             ]) {
                 // zfs-fuse unmounts the snapshot's clones, renames it, and may mount them too soon.
                 Err(problem) if problem.detail.contains("cannot mount") => {
@@ -806,14 +817,14 @@ impl VolumeStore for Zfs {
 }
 
 /// The temporary name of a received snapshot until it is committed.
-fn partial_snapshot_name(line: &str, header: &StreamHeader) -> String {
-    format!("{line}@part-{}", header.snapshot.point)
+fn partial_snapshot_name(dataset: &str, header: &StreamHeader) -> String {
+    format!("{dataset}@part-{}", header.snapshot.point)
 }
 
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
 fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
-    let words: Vec<u64> = start
+    let fields: Vec<u64> = start
         .as_chunks()
         .0
         .iter()
@@ -821,7 +832,7 @@ fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
         .map(|word| u64::from_le_bytes(*word))
         .collect();
     let guid = |snapshot: Snapshot| u128::from_be_bytes(snapshot.guid) as u64;
-    let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
+    let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = fields[..] else {
         return Err(bad_stream("it is not from `zfs send`, or has properties"));
     };
     let is_single = version & 3 == 1;

@@ -17,7 +17,7 @@ const MAX_REASON: usize = 300;
 ///
 /// Hosts of earlier versions report some of these with the same code, so the text decides.
 pub(super) fn is_store_failure(problem: &Problem) -> bool {
-    let begins = |words| problem.detail.starts_with(words);
+    let begins = |prefix| problem.detail.starts_with(prefix);
     (problem.code == ProblemCode::EngineFailed
         && !begins(CANCELLED_BY_TARGET)
         && !begins(CANCELLED))

@@ -51,7 +51,7 @@ pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Resu
 async fn read_acks(
     input: &mut (impl AsyncRead + Unpin),
     meter: &Meter,
-    until: u64,
+    end_offset: u64,
 ) -> io::Result<()> {
     let mut bytes = Vec::new();
     loop {
@@ -60,7 +60,7 @@ async fn read_acks(
             Some(Message::Failed(problem)) => return Err(io::Error::other(problem)),
             Some(_) | None => return Err(frame::unexpected_message()),
         }
-        if until <= meter.offsets().1 {
+        if end_offset <= meter.offsets().1 {
             return Ok(());
         }
     }

@@ -254,12 +254,12 @@ mod tests {
             (41 * MIB, 24_000, 23_000, Limiter::Source),
             (1_020, 12, 0, Limiter::TooLittleData),
         ] {
-            let blind = Reading {
+            let without_counters = Reading {
                 busy_millis: None,
                 ..reading(bytes, [millis, 0, starved, 0])
             };
             assert_eq!(
-                blind.since(Reading::default()).limiter,
+                without_counters.since(Reading::default()).limiter,
                 limiter,
                 "{bytes} in {millis}"
             );

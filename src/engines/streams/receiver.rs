@@ -76,7 +76,7 @@ pub async fn receive_admitted<K: Future<Output = Result<(), Problem>>>(
     keep: impl FnOnce(Arrival) -> K,
 ) -> Result<Arrival, Problem> {
     let admit = |offered: TransferRequest| async move {
-        let other = || {
+        let wrong_snapshot = || {
             Problem::new(
                 ProblemCode::Invalid,
                 "another snapshot was announced than the one that came",
@@ -84,7 +84,7 @@ pub async fn receive_admitted<K: Future<Output = Result<(), Problem>>>(
         };
         (offered.point == admission.request.point)
             .then_some(admission)
-            .ok_or_else(other)
+            .ok_or_else(wrong_snapshot)
     };
     receive_snapshot(client, stream, admit, keep)
         .await?
@@ -170,7 +170,7 @@ async fn forward_to_source(
         if let Some(Message::Ack(offset)) = message {
             length = offset;
         }
-        if let Some((_, problem)) = limit.as_ref().filter(|(most, _)| *most < length) {
+        if let Some((_, problem)) = limit.as_ref().filter(|(max_bytes, _)| *max_bytes < length) {
             return Err(problem.clone());
         }
         match message {

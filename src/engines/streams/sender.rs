@@ -57,20 +57,24 @@ pub async fn ship<
     request: &TransferRequest,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    let first = match send_once(client, connect().await?, request, false, &mut report).await {
-        Err(Failure {
-            problem,
-            was_incremental: true,
-        }) if fallback::is_store_failure(&problem) => problem,
-        result => return result.map_err(|failure| failure.problem),
-    };
-    tracing::warn!("vps" = %request.epoch_token.server, problem = %first, "an incremental copy failed; a full one follows");
+    let incremental_problem =
+        match send_once(client, connect().await?, request, false, &mut report).await {
+            Err(Failure {
+                problem,
+                was_incremental: true,
+            }) if fallback::is_store_failure(&problem) => problem,
+            result => return result.map_err(|failure| failure.problem),
+        };
+    tracing::warn!("vps" = %request.epoch_token.server, problem = %incremental_problem, "an incremental copy failed; a full one follows");
     match send_once(client, connect().await?, request, true, report).await {
         Ok(transfer) => Ok(Transfer {
-            fallback: Some(fallback::reason(&first)),
+            fallback: Some(fallback::reason(&incremental_problem)),
             ..transfer
         }),
-        Err(failure) => Err(fallback::combine_errors(&failure.problem, &first)),
+        Err(failure) => Err(fallback::combine_errors(
+            &failure.problem,
+            &incremental_problem,
+        )),
     }
 }
 

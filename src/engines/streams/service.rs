@@ -85,19 +85,19 @@ pub(crate) fn serve(
     let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else {
         return;
     };
-    let line = Arc::new(HostConnection {
+    let connection = Arc::new(HostConnection {
         socket,
         last_sent: Mutex::new(Instant::now()),
     });
-    let reporter = Arc::clone(&line);
+    let reporter = Arc::clone(&connection);
     let context = CallContext::new(move |_| reporter.send_keep_alive());
     std::thread::scope(|scope| {
-        scope.spawn(|| line.watch(&context));
+        scope.spawn(|| connection.watch(&context));
         // Closes the socket even after a panic, or the scope would wait for the watching thread for
         // ever.
-        let _closing = ShutdownOnDrop(&line.socket);
-        let part = TransferContext {
-            line: &line,
+        let _shutdown_guard = ShutdownOnDrop(&connection.socket);
+        let transfer = TransferContext {
+            line: &connection,
             request,
             store: &*store,
             context: &context,
@@ -109,10 +109,10 @@ pub(crate) fn serve(
             target::run
         };
         if let Err(problem) = background::run(options.priority, || {
-            run(&part).map_err(failed("copy the snapshot"))
+            run(&transfer).map_err(failed("copy the snapshot"))
         }) {
             tracing::info!("vps" = %request.epoch_token.server, ?side, %problem, "a transfer failed");
-            let _ = line.send_message(&Message::Failed(problem));
+            let _ = connection.send_message(&Message::Failed(problem));
         }
     });
 }

@@ -10,45 +10,48 @@ use super::service::TransferContext;
 use super::{base, fallback};
 use crate::stores::{StreamHeader, no_snapshot};
 
-pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
-    let (header, plan) = plan(part)?;
-    part.line.send_message(&Message::Plan(plan))?;
+pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
+    let (header, plan) = plan(transfer)?;
+    transfer.line.send_message(&Message::Plan(plan))?;
     if header.base == Some(header.snapshot) {
         return Ok(());
     }
-    let Message::Resume(offset, hash) = part.line.read_message()? else {
+    let Message::Resume(offset, hash) = transfer.line.read_message()? else {
         return Err(frame::unexpected_message());
     };
-    if offset == 0 || !send_stream(part, &header, Some((offset, hash)))? {
-        part.line.send_message(&Message::Start(0))?;
-        send_stream(part, &header, None)?;
+    if offset == 0 || !send_stream(transfer, &header, Some((offset, hash)))? {
+        transfer.line.send_message(&Message::Start(0))?;
+        send_stream(transfer, &header, None)?;
     }
     Ok(())
 }
 
-fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
-    let server = part.request.epoch_token.server;
-    let point = part.request.point;
-    let snapshot = part
+fn plan(transfer: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
+    let server = transfer.request.epoch_token.server;
+    let point = transfer.request.point;
+    let snapshot = transfer
         .store
         .snapshots(server)
         .map_err(io::Error::other)?
         .into_iter()
         .find(|snapshot| snapshot.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
-    let Message::Inventory(kind, inventory) = part.line.read_message()? else {
+    let Message::Inventory(kind, inventory) = transfer.line.read_message()? else {
         return Err(frame::unexpected_message());
     };
     let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
-    if kind != part.store.kind() {
-        let source_kind = part.store.kind().name();
-        let pool = &part.request.to_pool;
+    if kind != transfer.store.kind() {
+        let source_kind = transfer.store.kind().name();
+        let pool = &transfer.request.to_pool;
         return refuse(format!(
             "a snapshot of {source_kind} cannot go into pool {pool}, which is of {}",
             kind.name()
         ));
     }
-    let (base, mut fallback) = match inventory.iter().find(|(theirs, _)| *theirs == point) {
+    let (base, mut fallback) = match inventory
+        .iter()
+        .find(|(target_point, _)| *target_point == point)
+    {
         Some((_, guid)) if *guid == snapshot.guid => (
             Some(snapshot),
             Some(FallbackSentence::AtTarget.with(&[&point])),
@@ -59,8 +62,11 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
             ));
         }
         None => {
-            let candidates = part.store.bases(server, point).map_err(io::Error::other)?;
-            base::choose(&candidates, &inventory, part.request.expected_base)
+            let candidates = transfer
+                .store
+                .bases(server, point)
+                .map_err(io::Error::other)?;
+            base::choose(&candidates, &inventory, transfer.request.expected_base)
         }
     };
     let mut header = StreamHeader {
@@ -70,7 +76,7 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     };
     let estimate = match base == Some(snapshot) {
         true => Ok(0),
-        false => part.store.rough_estimate(&header, part.context),
+        false => transfer.store.rough_estimate(&header, transfer.context),
     };
     let estimate = estimate.or_else(|problem| {
         if base.is_none() || !fallback::is_store_failure(&problem) {
@@ -78,12 +84,12 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
         }
         header.base = None;
         fallback = Some(fallback::reason(&problem));
-        part.store.rough_estimate(&header, part.context)
+        transfer.store.rough_estimate(&header, transfer.context)
     });
     let base = header.base.map(|base| (base.point, base.guid));
     let estimate = estimate.map_err(io::Error::other)?;
     let fallback =
-        fallback.or_else(|| base.and_then(|_| part.store.full_read_reason(server, point)));
+        fallback.or_else(|| base.and_then(|_| transfer.store.full_read_reason(server, point)));
     Ok((
         header,
         Plan {
@@ -98,24 +104,25 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
 /// Generates the stream, and sends what follows `prefix`, the part that the target already has.
 /// Returns false, with nothing sent, if the stream does not begin with that prefix.
 fn send_stream(
-    part: &TransferContext<'_>,
+    transfer: &TransferContext<'_>,
     header: &StreamHeader,
     prefix: Option<(u64, Hash)>,
 ) -> io::Result<bool> {
     let mut out = OutgoingStream {
-        part,
+        part: transfer,
         hasher: blake3::Hasher::new(),
         prefix,
         differs: false,
     };
-    let result = part.store.send(header, &mut out, part.context);
+    let result = transfer.store.send(header, &mut out, transfer.context);
     if out.differs || (result.is_ok() && out.prefix.is_some()) {
         return Ok(false);
     }
     result
-        .and_then(|()| part.check())
+        .and_then(|()| transfer.check())
         .map_err(io::Error::other)?;
-    part.line
+    transfer
+        .line
         .send_message(&Message::End(
             out.hasher.count(),
             out.hasher.finalize().into(),

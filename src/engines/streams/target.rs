@@ -32,26 +32,26 @@ const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 /// transfer of them begins again.
 const MAX_UNSPOOLED_BYTES: u64 = 16 << 20;
 
-pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
-    let server = part.request.epoch_token.server;
-    let point = part.request.point;
-    let _guard = part
+pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
+    let server = transfer.request.epoch_token.server;
+    let point = transfer.request.point;
+    let _guard = transfer
         .store
         .inbox()
-        .admit(server, point, part.request.is_return, part.context)
+        .admit(server, point, transfer.request.is_return, transfer.context)
         .map_err(io::Error::other)?;
-    let mut present = part.store.snapshots(server).map_err(io::Error::other)?;
-    if part.store.inbox().needs_full_stream(server, point) {
+    let mut present = transfer.store.snapshots(server).map_err(io::Error::other)?;
+    if transfer.store.inbox().needs_full_stream(server, point) {
         present.retain(|snapshot| snapshot.point == point);
     }
-    part.line.send_message(&Message::Inventory(
-        part.store.kind(),
+    transfer.line.send_message(&Message::Inventory(
+        transfer.store.kind(),
         present
             .iter()
             .map(|snapshot| (snapshot.point, snapshot.guid))
             .collect(),
     ))?;
-    let Message::Plan(plan) = part.line.read_message()? else {
+    let Message::Plan(plan) = transfer.line.read_message()? else {
         return Err(frame::unexpected_message());
     };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
@@ -63,7 +63,7 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
         },
         base,
     };
-    let spool = part.store.inbox().spool(server, point);
+    let spool = transfer.store.inbox().spool(server, point);
     let mut result = Ok(());
     if !present.contains(&header.snapshot) {
         if base.is_some_and(|base| !present.contains(&base))
@@ -71,11 +71,11 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
         {
             return Err(frame::unexpected_message());
         }
-        result = receive_stream(part, &header, &plan, &spool);
+        result = receive_stream(transfer, &header, &plan, &spool);
     }
     match result {
         // Only an interrupted transfer keeps its spool for the next attempt.
-        Err(_) if part.context.check().is_err() => {
+        Err(_) if transfer.context.check().is_err() => {
             let detail =
                 format!("{CANCELLED_BY_TARGET}: its recovery point was removed, or is sent again");
             Err(io::Error::other(Problem::new(
@@ -86,24 +86,26 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
         result => {
             // Closing a removed file frees its pages, which is slow. It stays open until the source
             // has its answer.
-            let _open = File::open(&spool);
+            let _open_spool = File::open(&spool);
             let _ = fs::remove_file(spool);
-            result.and_then(|()| part.line.send_message(&Message::Committed))
+            result.and_then(|()| transfer.line.send_message(&Message::Committed))
         }
     }
 }
 
 fn receive_stream(
-    part: &TransferContext<'_>,
+    transfer: &TransferContext<'_>,
     header: &StreamHeader,
     plan: &Plan,
     path: &Path,
 ) -> io::Result<()> {
-    let pool = part.store.capacity().map_err(io::Error::other)?;
-    let spare =
-        spare_bytes(pool, plan.estimate, part.options.promised_bytes).map_err(io::Error::other)?;
+    let pool = transfer.store.capacity().map_err(io::Error::other)?;
+    let spare = spare_bytes(pool, plan.estimate, transfer.options.promised_bytes)
+        .map_err(io::Error::other)?;
     let pool = Capacity {
-        free_bytes: pool.free_bytes.saturating_sub(part.options.promised_bytes),
+        free_bytes: pool
+            .free_bytes
+            .saturating_sub(transfer.options.promised_bytes),
         ..pool
     };
     let mut spool = OpenOptions::new()
@@ -115,15 +117,16 @@ fn receive_stream(
     let mut chunk = vec![0; CHUNK_BYTES];
     while let count @ 1.. = spool.read(&mut chunk)? {
         hasher.update(chunk.split_at(count).0);
-        part.context.check().map_err(io::Error::other)?;
-        part.context.report(hasher.count(), None);
+        transfer.context.check().map_err(io::Error::other)?;
+        transfer.context.report(hasher.count(), None);
     }
-    part.line
+    transfer
+        .line
         .send_message(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
-    let start = part
+    let start = transfer
         .line
         .read_message()
-        .inspect_err(|error| cancel_if_disconnected(part, error))?;
+        .inspect_err(|error| cancel_if_disconnected(transfer, error))?;
     if start == Message::Start(0) {
         hasher.reset();
         spool.set_len(0)?;
@@ -131,11 +134,11 @@ fn receive_stream(
         return Err(frame::unexpected_message());
     }
     spool.rewind()?;
-    let is_small_change = part.store.kind() == StoreKind::Qcow2
+    let is_small_change = transfer.store.kind() == StoreKind::Qcow2
         && header.base.is_some()
         && plan.estimate <= MAX_UNSPOOLED_BYTES;
-    let mut inflow = IncomingStream {
-        part,
+    let mut incoming = IncomingStream {
+        part: transfer,
         spool,
         pool,
         to_replay: hasher.count(),
@@ -148,26 +151,28 @@ fn receive_stream(
         acked: None,
         has_ended: false,
     };
-    part.store
-        .receive(header, &mut inflow, part.context)
-        .map_err(|problem| store_failure_error(part, header, problem))
+    transfer
+        .store
+        .receive(header, &mut incoming, transfer.context)
+        .map_err(|problem| store_failure_error(transfer, header, problem))
 }
 
 /// The error for a stream that the store failed at. A source of an earlier version does not fall
 /// back to a full stream by itself, but it retries after a corrupt stream, and is then offered no
 /// base.
 fn store_failure_error(
-    part: &TransferContext<'_>,
+    transfer: &TransferContext<'_>,
     header: &StreamHeader,
     problem: Problem,
 ) -> io::Error {
     if header.base.is_none()
-        || part.context.check().is_err()
+        || transfer.context.check().is_err()
         || !fallback::is_store_failure(&problem)
     {
         return io::Error::other(problem);
     }
-    part.store
+    transfer
+        .store
         .inbox()
         .record_refusal(header.server, header.snapshot.point);
     io::Error::other(if problem.code == ProblemCode::CorruptStream {
@@ -178,26 +183,26 @@ fn store_failure_error(
 }
 
 /// Cancels the call if the error is a closed connection, even before `HostConnection::watch` does.
-fn cancel_if_disconnected(part: &TransferContext<'_>, error: &io::Error) {
+fn cancel_if_disconnected(transfer: &TransferContext<'_>, error: &io::Error) {
     if error.get_ref().is_none_or(|inner| !inner.is::<Problem>()) {
-        part.context.cancel();
+        transfer.context.cancel();
     }
 }
 
 /// The bytes that stay free after the snapshot is received, beyond the pool's reserve and the space
 /// promised to its servers. Fails if the snapshot does not fit.
 fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Problem> {
-    let need = estimate.saturating_add(estimate / 5);
+    let needed = estimate.saturating_add(estimate / 5);
     pool.spare_bytes()
-        .checked_sub(need.saturating_add(promised))
+        .checked_sub(needed.saturating_add(promised))
         .ok_or_else(|| {
-            let [free, need, reserve, kept] =
-                [pool.free_bytes, need, pool.reserve_bytes(), promised].map(format_bytes);
+            let [free, needed, reserve, promised_size] =
+                [pool.free_bytes, needed, pool.reserve_bytes(), promised].map(format_bytes);
             let mut detail = format!(
-                "the target has {free} free, about {need} needed beside its reserve of {reserve}"
+                "the target has {free} free, about {needed} needed beside its reserve of {reserve}"
             );
             if promised > 0 {
-                detail += &format!(" and {kept} that its own servers may still write");
+                detail += &format!(" and {promised_size} that its own servers may still write");
             }
             Problem::new(ProblemCode::NoSpace, detail)
         })
@@ -261,20 +266,20 @@ impl IncomingStream<'_> {
         {
             self.ack()?;
         }
-        let asked = Instant::now();
+        let read_started = Instant::now();
         let frame = self.part.line.read(&mut self.chunk)?;
         self.fetched = (
             self.fetched.0 + self.chunk.len() as u64,
-            self.fetched.1 + asked.elapsed(),
+            self.fetched.1 + read_started.elapsed(),
         );
         if is_fast(self.fetched) {
             self.to_spool = 0;
         }
         match frame {
             (head, None) if self.hasher.update(&self.chunk).finalize() == head.hash => {
-                let left = self.to_spool.checked_sub(self.chunk.len() as u64);
-                self.to_spool = match left {
-                    Some(left) if self.spool.write_all(&self.chunk).is_ok() => left,
+                let remaining = self.to_spool.checked_sub(self.chunk.len() as u64);
+                self.to_spool = match remaining {
+                    Some(remaining) if self.spool.write_all(&self.chunk).is_ok() => remaining,
                     _ => 0,
                 };
                 Ok(())

@@ -21,8 +21,8 @@ const BACKGROUND_TOS: u8 = 8 << 2;
 /// Marks a socket's packets. Errors are ignored: a socket has only the option of its own family,
 /// and a local one has neither.
 pub(super) fn mark_as_background(socket: impl AsFd) {
-    let _other_family = net::sockopt::set_ip_tos(&socket, BACKGROUND_TOS);
-    let _other_family = net::sockopt::set_ipv6_tclass(&socket, BACKGROUND_TOS.into());
+    let _ = net::sockopt::set_ip_tos(&socket, BACKGROUND_TOS);
+    let _ = net::sockopt::set_ipv6_tclass(&socket, BACKGROUND_TOS.into());
 }
 
 pub(super) enum Probe {
@@ -35,18 +35,18 @@ pub(super) enum Probe {
 
 impl Probe {
     pub(super) fn of(socket: impl AsFd) -> Self {
-        let near = net::getsockname(&socket)
+        let local = net::getsockname(&socket)
             .ok()
             .and_then(|address| SocketAddr::try_from(address).ok());
-        let far = net::getpeername(&socket)
+        let peer = net::getpeername(&socket)
             .ok()
             .flatten()
             .and_then(|address| SocketAddr::try_from(address).ok());
-        let (Some(near), Some(far)) = (near, far) else {
+        let (Some(local), Some(peer)) = (local, peer) else {
             return Self::Local;
         };
         Self::Tcp {
-            request: request(near, far),
+            request: request(local, peer),
         }
     }
 
@@ -75,8 +75,8 @@ impl Probe {
     }
 }
 
-fn request(near: SocketAddr, far: SocketAddr) -> Vec<u8> {
-    let family = if near.is_ipv4() {
+fn request(local: SocketAddr, peer: SocketAddr) -> Vec<u8> {
+    let family = if local.is_ipv4() {
         AddressFamily::INET
     } else {
         AddressFamily::INET6
@@ -94,10 +94,10 @@ fn request(near: SocketAddr, far: SocketAddr) -> Vec<u8> {
         ],
         // Match a socket in any TCP state.
         &[0xff; 4],
-        &near.port().to_be_bytes(),
-        &far.port().to_be_bytes(),
-        &padded(near.ip()),
-        &padded(far.ip()),
+        &local.port().to_be_bytes(),
+        &peer.port().to_be_bytes(),
+        &padded(local.ip()),
+        &padded(peer.ip()),
         // Match a socket on any interface, and with any socket cookie.
         &[0; 4],
         &[0xff; 8],

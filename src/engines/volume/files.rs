@@ -108,9 +108,9 @@ impl GuestFiles {
         self.find(Path::new(path)).is_ok()
     }
 
-    pub(crate) fn is_same_file(&self, one: &Path, other: &Path) -> bool {
+    pub(crate) fn is_same_file(&self, first: &Path, second: &Path) -> bool {
         let identity = |path| self.find(path).ok().map(|found| found.identity());
-        identity(one).is_some_and(|one| Some(one) == identity(other))
+        identity(first).is_some_and(|first| Some(first) == identity(second))
     }
 }
 
@@ -133,12 +133,15 @@ impl Found {
 
     /// The user and the group of the file, as the container sees them.
     pub(crate) fn owner(&self) -> (u32, u32) {
-        let inside = |id: u32| {
+        let to_guest_id = |id: u32| {
             id.checked_sub(FIRST_ID)
                 .filter(|id| *id < IDS)
                 .unwrap_or(NOBODY)
         };
-        (inside(self.metadata.uid()), inside(self.metadata.gid()))
+        (
+            to_guest_id(self.metadata.uid()),
+            to_guest_id(self.metadata.gid()),
+        )
     }
 
     /// The numbers of the file's device and inode.

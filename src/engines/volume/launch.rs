@@ -143,7 +143,7 @@ pub(crate) fn usual_stop_signal(first_process: &str) -> i32 {
 pub(crate) fn parse_signal(text: &str) -> Result<i32, Problem> {
     let upper = text.to_ascii_uppercase();
     let name = upper.strip_prefix("SIG").unwrap_or(&upper);
-    let from = |base: i32, word: &str| match name.strip_prefix(word)? {
+    let relative_to = |base: i32, base_name: &str| match name.strip_prefix(base_name)? {
         "" => Some(base),
         offset => base.checked_add(offset.parse().ok()?),
     };
@@ -152,8 +152,8 @@ pub(crate) fn parse_signal(text: &str) -> Result<i32, Problem> {
         .zip(1..)
         .find_map(|(known, number)| (known == name).then_some(number));
     let number = named
-        .or_else(|| from(SIGRTMIN, "RTMIN"))
-        .or_else(|| from(SIGRTMAX, "RTMAX"));
+        .or_else(|| relative_to(SIGRTMIN, "RTMIN"))
+        .or_else(|| relative_to(SIGRTMAX, "RTMAX"));
     number
         .or_else(|| name.parse().ok())
         .ok_or_else(|| invalid_signal(text))

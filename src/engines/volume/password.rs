@@ -114,16 +114,19 @@ fn write_hash(root: &Root, hash: &str) -> Result<(), Problem> {
 }
 
 /// Rewrites `passwd` or `shadow` so that root's line comes first and has this password field.
-fn with_root_password(table: &str, second: &str, usual_rest: &str) -> String {
+fn with_root_password(table: &str, password_field: &str, default_rest: &str) -> String {
     let rest = table
         .lines()
         .find_map(|line| Some(line.strip_prefix("root:")?.split_once(':')?.1));
-    let others: String = table
+    let other_lines: String = table
         .lines()
         .filter(|line| !line.starts_with("root:"))
         .flat_map(|line| [line, "\n"])
         .collect();
-    format!("root:{second}:{}\n{others}", rest.unwrap_or(usual_rest))
+    format!(
+        "root:{password_field}:{}\n{other_lines}",
+        rest.unwrap_or(default_rest)
+    )
 }
 
 /// Hashes a password that has passed [`check`].

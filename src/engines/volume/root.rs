@@ -82,9 +82,9 @@ impl Root {
     pub(crate) fn find(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
         let path = Path::new("./").join(path);
         let flags = flags | OFlags::PATH | OFlags::CLOEXEC;
-        let inside = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
+        let resolve_flags = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
         let mut lookups =
-            (0..MAX_LOOKUPS).map(|_| openat2(&self.0, &path, flags, Mode::empty(), inside));
+            (0..MAX_LOOKUPS).map(|_| openat2(&self.0, &path, flags, Mode::empty(), resolve_flags));
         Ok(lookups
             .find(|found| !matches!(found, Err(Errno::AGAIN)))
             .unwrap_or(Err(Errno::AGAIN))?)
@@ -105,18 +105,18 @@ impl Root {
                     rustix::fs::mkdirat(&folder, part, Mode::RWXU).map_err(
                         |error| match error {
                             Errno::EXIST => {
-                                let why = format!(
+                                let message = format!(
                                     "{} is a link to nothing",
                                     quoted(Path::new("/").join(&walked).display())
                                 );
-                                io::Error::new(io::ErrorKind::AlreadyExists, why)
+                                io::Error::new(io::ErrorKind::AlreadyExists, message)
                             }
                             other => other.into(),
                         },
                     )?;
-                    let made = self.find(&walked, OFlags::DIRECTORY | OFlags::NOFOLLOW)?;
-                    Access::root(0o755).apply(&records::path_of(&made).join("."))?;
-                    made
+                    let new_folder = self.find(&walked, OFlags::DIRECTORY | OFlags::NOFOLLOW)?;
+                    Access::root(0o755).apply(&records::path_of(&new_folder).join("."))?;
+                    new_folder
                 }
                 found => found?,
             };
@@ -128,21 +128,21 @@ impl Root {
     /// the path contains a link, the folder is created if needed.
     pub(crate) fn is_deeper_through_links(&self, path: &Path, levels: usize) -> io::Result<bool> {
         let flags = OFlags::PATH | OFlags::CLOEXEC;
-        let plain = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
+        let no_links = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
         if !matches!(
             openat2(
                 &self.0,
                 Path::new("./").join(path),
                 flags,
                 Mode::empty(),
-                plain
+                no_links
             ),
             Err(Errno::LOOP)
         ) {
             return Ok(false);
         }
         let identity =
-            |folder: &OwnedFd| rustix::fs::fstat(folder).map(|found| (found.st_dev, found.st_ino));
+            |folder: &OwnedFd| rustix::fs::fstat(folder).map(|stat| (stat.st_dev, stat.st_ino));
         let top = identity(&self.0)?;
         let mut folder = self.folder(path)?;
         for _ in 0..levels {
@@ -171,9 +171,9 @@ impl Root {
 
     /// Resolves a path to a name in an open folder, and removes whatever has that name.
     pub(crate) fn resolve_and_remove(&self, path: &Path) -> io::Result<ResolvedPath> {
-        let spot = self.resolve(path)?;
-        records::remove(&spot.path)?;
-        Ok(spot)
+        let resolved = self.resolve(path)?;
+        records::remove(&resolved.path)?;
+        Ok(resolved)
     }
 
     pub(crate) fn write(
@@ -182,17 +182,17 @@ impl Root {
         access: Access,
         mut contents: impl Read,
     ) -> io::Result<File> {
-        let spot = self.resolve_and_remove(path)?;
-        let mut file = File::create_new(&spot.path)?;
+        let resolved = self.resolve_and_remove(path)?;
+        let mut file = File::create_new(&resolved.path)?;
         io::copy(&mut contents, &mut file)?;
-        access.apply(&spot.path)?;
+        access.apply(&resolved.path)?;
         Ok(file)
     }
 
     pub(crate) fn link(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
-        let spot = self.resolve_and_remove(path)?;
-        symlink(target, &spot.path)?;
-        access.apply(&spot.path)
+        let resolved = self.resolve_and_remove(path)?;
+        symlink(target, &resolved.path)?;
+        access.apply(&resolved.path)
     }
 
     /// Writes a text file whose contents come from the service, not from the image.
@@ -206,12 +206,13 @@ impl Root {
     pub(crate) fn read_text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
         let read = || {
             let file = records::reopen_regular_file(&self.find(Path::new(path), OFlags::empty())?)?;
-            let found = file.metadata()?;
-            let inside = |id: u32| id.checked_sub(FIRST_ID).filter(|id| *id < IDS).unwrap_or(0);
+            let metadata = file.metadata()?;
+            let to_guest_id =
+                |id: u32| id.checked_sub(FIRST_ID).filter(|id| *id < IDS).unwrap_or(0);
             let access = Access {
-                uid: inside(found.uid()),
-                gid: inside(found.gid()),
-                mode: found.mode(),
+                uid: to_guest_id(metadata.uid()),
+                gid: to_guest_id(metadata.gid()),
+                mode: metadata.mode(),
             };
             io::Result::Ok((
                 String::from_utf8_lossy(&records::contents(file)?).into_owned(),

@@ -3,10 +3,12 @@
 /// Finds the version in a systemd binary: the one that it prints at boot, or that of its library.
 pub(crate) fn version_of(program: &[u8]) -> Option<u32> {
     let text = String::from_utf8_lossy(program.strip_prefix(b"\x7fELF")?);
-    let after = ["libsystemd-shared-", "systemd "]
+    let remainders = ["libsystemd-shared-", "systemd "]
         .into_iter()
-        .flat_map(|start| text.split(start).skip(1));
-    after.filter_map(|rest| rest.get(..3)?.parse().ok()).max()
+        .flat_map(|prefix| text.split(prefix).skip(1));
+    remainders
+        .filter_map(|rest| rest.get(..3)?.parse().ok())
+        .max()
 }
 
 #[cfg(test)]

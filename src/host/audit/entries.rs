@@ -95,14 +95,14 @@ impl Entries {
     /// received a request, so only the file's digest covers that column.
     pub(super) fn take_record(
         &mut self,
-        given: Value,
+        claimed: Value,
         sealed: LogIndex,
     ) -> Result<(), &'static str> {
         let record = self
             .close()
             .ok_or("the record has no events: some were removed")?;
         let text = |pointer| {
-            given
+            claimed
                 .pointer(pointer)
                 .and_then(Value::as_str)
                 .unwrap_or_default()
@@ -113,9 +113,9 @@ impl Entries {
             host_name: text("/host/name").to_owned(),
             ..record
         };
-        let given = Line::Record(given);
-        if Line::record(&record, sealed) != given
-            && Line::record(&record.of_earlier_version(), sealed) != given
+        let claimed = Line::Record(claimed);
+        if Line::record(&record, sealed) != claimed
+            && Line::record(&record.of_earlier_version(), sealed) != claimed
         {
             return Err("the record does not say what its events say");
         }
@@ -152,7 +152,7 @@ impl Entries {
 /// The part of a URL that a record shows. Exports of earlier versions have whole URLs in their
 /// events, and only this part in their records. A URL that is already redacted stays as it is.
 fn url_in_record(position: TextLocation, url: &[u8]) -> Option<String> {
-    let marks: &[char] = match (position.owner, position.variant, position.field) {
+    let separators: &[char] = match (position.owner, position.variant, position.field) {
         ("SettingChange", "Webhook", _) => &['/', '?'],
         ("FeedSubscribed", _, "url") => &['?'],
         _ => return None,
@@ -163,9 +163,9 @@ fn url_in_record(position: TextLocation, url: &[u8]) -> Option<String> {
         .split_once('@')
         .filter(|(user, _)| !user.contains(['/', '?']))
         .map_or(rest, |(_, rest)| rest);
-    let kept = rest.split_inclusive(marks).next().unwrap_or_default();
-    let hidden = if kept == rest { "" } else { HIDDEN };
-    Some(format!("{scheme}://{kept}{hidden}"))
+    let visible_part = rest.split_inclusive(separators).next().unwrap_or_default();
+    let suffix = if visible_part == rest { "" } else { HIDDEN };
+    Some(format!("{scheme}://{visible_part}{suffix}"))
 }
 
 #[cfg(test)]

@@ -34,14 +34,14 @@ pub struct Exported {
 pub fn export<D: Disk + Clone>(
     disk: &D,
     data: &Path,
-    wanted: ExportOptions,
+    options: ExportOptions,
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
     let view =
         LogView::open(disk, data).with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(disk, data, &view)?;
     let summary = LogSummary::of(&log)?;
-    let mut file = File::new(&log, &summary, wanted, Audience::Administrator, out);
+    let mut file = File::new(&log, &summary, options, Audience::Administrator, out);
     file.chapters(ONE_CLASS, |file, seal| {
         file.class(ChapterReader::open(disk, data, seal)?)
     })?;
@@ -56,9 +56,9 @@ pub fn prove<D: Disk>(
     query: &Query,
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
-    let wanted = range(log, query);
-    let mut file = File::new(log, summary, wanted, query.filter.audience, out);
-    let mut values = wanted.first_values();
+    let options = range(log, query);
+    let mut file = File::new(log, summary, options, query.filter.audience, out);
+    let mut values = options.first_values();
     file.chapters(WITH_RECORDS, |file, seal| {
         file.records(&Span::of(seal), &mut values)
     })?;
@@ -68,7 +68,7 @@ pub fn prove<D: Disk>(
         committed: log.committed.get(),
         upto: log.last().get(),
     })?;
-    for span in Span::all(log, wanted.from.max(sealed.next()), wanted.until) {
+    for span in Span::all(log, options.from.max(sealed.next()), options.until) {
         file.records(&span, &mut values)?;
     }
     let key = log.key().filter(|key| {
@@ -91,12 +91,14 @@ pub fn prove<D: Disk>(
 
 /// Converts a query's times to a range of entries, rounded to whole chapters.
 fn range(log: &impl Log, query: &Query) -> ExportOptions {
-    let end = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
+    let last_index_of = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
     let seals = log.seals().iter();
-    let over = end(seals
-        .clone()
-        .take_while(|seal| seal.last_accepted < query.filter.since)
-        .last());
+    let last_before_range = last_index_of(
+        seals
+            .clone()
+            .take_while(|seal| seal.last_accepted < query.filter.since)
+            .last(),
+    );
     // The records of a lost cluster are stored in the entries before the recovery.
     let until = match query
         .filter
@@ -104,13 +106,13 @@ fn range(log: &impl Log, query: &Query) -> ExportOptions {
         .map(|time| time.max(query.filter.recovered_at))
     {
         Some(time) if seals.clone().any(|seal| time <= seal.last_accepted) => {
-            end(seals.take_while(|seal| seal.first_accepted <= time).last())
+            last_index_of(seals.take_while(|seal| seal.first_accepted <= time).last())
         }
         Some(_) | None => log.last(),
     };
     ExportOptions {
         class: Class::Audit,
-        from: query.from.max(over.next()),
+        from: query.from.max(last_before_range.next()),
         until: query.upto.min(until),
     }
 }

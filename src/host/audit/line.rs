@@ -172,16 +172,18 @@ impl EventLine {
                     .transpose()?,
             );
         }
-        let mut shown = stored.clone();
-        audience.hide_in(shown.iter_mut().flatten().map(|(_, event)| event));
+        let mut visible = stored.clone();
+        audience.hide_in(visible.iter_mut().flatten().map(|(_, event)| event));
         let mut lines = Vec::new();
         for ((part, payload), pair) in parts
             .iter()
             .zip(&split.payloads)
-            .zip(stored.into_iter().zip(shown))
+            .zip(stored.into_iter().zip(visible))
         {
             lines.push(match (payload, pair) {
-                (Some(payload), (Some((_, whole)), Some((line, event)))) if whole != event => {
+                (Some(payload), (Some((_, original)), Some((line, event))))
+                    if original != event =>
+                {
                     Some(line.redacted(part, payload, &event)?)
                 }
                 (_, (stored, _)) => stored.map(|(line, _)| line),
@@ -203,17 +205,22 @@ impl EventLine {
         ))
     }
 
-    /// Replaces the stored event with `shown`. The line keeps the stored event's hash, so that the
-    /// seal's tree can still be verified.
-    fn redacted(self, part: &EventPart<'_>, stored: &[u8], shown: &Event) -> anyhow::Result<Self> {
+    /// Replaces the stored event with `visible`. The line keeps the stored event's hash, so that
+    /// the seal's tree can still be verified.
+    fn redacted(
+        self,
+        part: &EventPart<'_>,
+        stored: &[u8],
+        visible: &Event,
+    ) -> anyhow::Result<Self> {
         // The salt is zeroed, since with it a reader could test guesses of the text against the
         // hash.
         let mut payload = vec![0; if part.class.is_erasable() { SALT } else { 0 }];
-        payload.extend(codec::encode(shown)?);
+        payload.extend(codec::encode(visible)?);
         Ok(Self {
-            schema: shown.schema(),
+            schema: visible.schema(),
             payload: hex(&payload),
-            text: render::event_text(shown),
+            text: render::event_text(visible),
             leaf: Some(hex(&part.leaf(stored))),
             ..self
         })
@@ -236,6 +243,8 @@ impl EventLine {
 
     /// Decodes a header and a payload. The caller sets index and ordinal.
     fn of(header: &[u8], accepted_at: Timestamp, payload: &[u8]) -> Option<(Self, Event)> {
+        // The header has the kind (2 bytes), the schema (2), the class (1) and the time of
+        // observation (8).
         let [k0, k1, s0, s1, class, observed @ ..] = <[u8; 13]>::try_from(header).ok()?;
         let kind = Kind::from_code(u16::from_le_bytes([k0, k1]))?;
         let schema = u16::from_le_bytes([s0, s1]);

@@ -130,7 +130,7 @@ impl<D: Disk> StoredLog<'_, D> {
     pub fn each_of_kinds(
         &self,
         is_wanted: fn(Kind) -> bool,
-        mut take: impl FnMut(LogIndex, Envelope),
+        mut visit: impl FnMut(LogIndex, Envelope),
     ) -> anyhow::Result<()> {
         Span::all(self, LogIndex::new(1), self.last)
             .iter()
@@ -139,7 +139,7 @@ impl<D: Disk> StoredLog<'_, D> {
                     span,
                     EventFilter::Kinds(is_wanted),
                     |_, (index, envelope)| {
-                        take(index, envelope);
+                        visit(index, envelope);
                         Ok(())
                     },
                 )
@@ -172,9 +172,9 @@ impl<D: Disk> StoredLog<'_, D> {
         &self,
         span: &Span<'_>,
         event_filter: EventFilter,
-        mut take: impl FnMut(&Split, Entry) -> anyhow::Result<()>,
+        mut visit: impl FnMut(&Split, Entry) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let mut pass = |mut split: Split| {
+        let mut filter_and_visit = |mut split: Split| {
             for (event, payload) in Split::events(&split.record)
                 .iter()
                 .flatten()
@@ -190,13 +190,13 @@ impl<D: Disk> StoredLog<'_, D> {
             let entry = split.entry().context("join an entry with its events")?;
             let envelope =
                 verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
-            envelope.map_or(Ok(()), |envelope| take(&split, (entry.index, envelope)))
+            envelope.map_or(Ok(()), |envelope| visit(&split, (entry.index, envelope)))
         };
         if let Some(seal) = span.seal {
-            let is_before =
-                |mark: &Bookmark<D>| (seal.first.index..=span.first).contains(&mark.next);
-            let mut mark = match self.bookmark.take().filter(is_before) {
-                Some(mark) => mark,
+            let is_before_span =
+                |bookmark: &Bookmark<D>| (seal.first.index..=span.first).contains(&bookmark.next);
+            let mut bookmark = match self.bookmark.take().filter(is_before_span) {
+                Some(bookmark) => bookmark,
                 None => {
                     let open = match event_filter {
                         EventFilter::Records => ChapterReader::open,
@@ -210,22 +210,22 @@ impl<D: Disk> StoredLog<'_, D> {
                     }
                 }
             };
-            while mark.next <= span.last {
-                let split = mark
+            while bookmark.next <= span.last {
+                let split = bookmark
                     .reader
                     .next_split()?
                     .context("a chapter ends before its last entry")?;
-                if span.first <= mark.next {
-                    pass(split)?;
+                if span.first <= bookmark.next {
+                    filter_and_visit(split)?;
                 }
-                mark.next = mark.next.next();
+                bookmark.next = bookmark.next.next();
             }
             self.bookmark
-                .set((span.last < seal.last.index).then_some(mark));
+                .set((span.last < seal.last.index).then_some(bookmark));
             return Ok(());
         }
         for entry in self.history.iter(span.first, span.last.next()) {
-            pass(Split::of(&entry.context("read an entry")?)?)?;
+            filter_and_visit(Split::of(&entry.context("read an entry")?)?)?;
         }
         Ok(())
     }

@@ -49,12 +49,12 @@ fn an_export_is_valid_and_each_changed_byte_is_detected() {
         .position(|bytes| bytes == host)
         .unwrap()
         + host.len();
-    for at in (proven..file.len() - 1).filter(|at| *at != host) {
+    for offset in (proven..file.len() - 1).filter(|offset| *offset != host) {
         let mut changed = file.clone();
-        changed[at] ^= 1;
+        changed[offset] ^= 1;
         assert!(
             verify(changed.as_slice(), &witness::is_signed).is_err(),
-            "byte {at}"
+            "byte {offset}"
         );
     }
 }
@@ -63,18 +63,18 @@ fn an_export_is_valid_and_each_changed_byte_is_detected() {
 fn no_line_can_be_removed_or_repeated() {
     let file = String::from_utf8(exported(&disk(), Class::Audit, 1)).unwrap();
     let lines: Vec<&str> = file.lines().collect();
-    for at in 0..lines.len() {
-        let is_witness = lines[at].contains("\"witness\"");
+    for index in 0..lines.len() {
+        let is_witness = lines[index].contains("\"witness\"");
         let without: Vec<&str> = (0..lines.len())
-            .filter(|line| *line != at)
+            .filter(|line| *line != index)
             .map(|line| lines[line])
             .collect();
         let without = verify(without.join("\n").as_bytes(), &witness::is_signed);
-        assert_eq!(without.is_err(), !is_witness, "without line {at}");
+        assert_eq!(without.is_err(), !is_witness, "without line {index}");
         let mut twice = lines.clone();
-        twice.insert(at, lines[at]);
+        twice.insert(index, lines[index]);
         let twice = verify(twice.join("\n").as_bytes(), &witness::is_signed);
-        assert_eq!(twice.is_err(), !is_witness, "line {at} twice");
+        assert_eq!(twice.is_err(), !is_witness, "line {index} twice");
     }
 }
 
@@ -136,7 +136,7 @@ fn the_control_export_lists_automatic_blocks_without_proof_until_they_are_erased
 #[test]
 fn another_cluster_continues_only_after_a_forced_recovery() {
     let other = ClusterId::new([8; 16]);
-    let ordered = |previous| {
+    let forced_recovery = |previous| {
         let members = vec![HOST];
         let last = LogIndex::new(6);
         let by = Actor::System;
@@ -148,7 +148,7 @@ fn another_cluster_continues_only_after_a_forced_recovery() {
             by,
         }))
     };
-    let sound = disk_of([OURS, other], ordered(OURS));
+    let sound = disk_of([OURS, other], forced_recovery(OURS));
     let verified = verify(
         exported(&sound, Class::Audit, 1).as_slice(),
         &witness::is_signed,
@@ -163,16 +163,16 @@ fn another_cluster_continues_only_after_a_forced_recovery() {
             .unwrap()
             .is_sound()
     );
-    for event in [changed(), ordered(other)] {
+    for event in [changed(), forced_recovery(other)] {
         let disk = disk_of([OURS, other], event);
-        let wrong = verify(
+        let error = verify(
             exported(&disk, Class::Audit, 1).as_slice(),
             &witness::is_signed,
         )
         .unwrap_err();
         assert!(
-            wrong.to_string().contains("without a forced recovery"),
-            "{wrong}"
+            error.to_string().contains("without a forced recovery"),
+            "{error}"
         );
         let report = log::verify(&disk, Path::new(DATA), &witness::is_signed).unwrap();
         assert!(
@@ -185,12 +185,12 @@ fn another_cluster_continues_only_after_a_forced_recovery() {
 
 fn exported(disk: &MemoryDisk, class: Class, from: u64) -> Vec<u8> {
     let mut file = Vec::new();
-    let wanted = ExportOptions {
+    let options = ExportOptions {
         class,
         from: LogIndex::new(from),
         until: LogIndex::new(u64::MAX),
     };
-    export(disk, Path::new(DATA), wanted, &mut file).unwrap();
+    export(disk, Path::new(DATA), options, &mut file).unwrap();
     file
 }
 
@@ -250,7 +250,7 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     let key = WitnessKey::from_seed(&[3; 32]).unwrap();
     let chapter = ChapterNumber::new(1);
     let seal = seals[0].hash();
-    let said = [
+    let unsealed = [
         Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced {
             host: HOST,
             key: key.public(),
@@ -264,11 +264,11 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
         unblocked("eve"),
         changed(),
     ];
-    let said: Vec<LogEntry> = (13..)
-        .zip(said)
+    let unsealed: Vec<LogEntry> = (13..)
+        .zip(unsealed)
         .map(|(index, event)| entry(index, event))
         .collect();
-    append(&mut wal, &said);
+    append(&mut wal, &unsealed);
     disk
 }
 

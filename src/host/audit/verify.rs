@@ -138,26 +138,29 @@ pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified,
             };
         }
         number += 1;
-        let wrong = |what: String| AuditError::Wrong { line: number, what };
-        let not_ours = |error: serde_json::Error| match error.column() {
-            0 => wrong("its fields are not in the format of an export".to_owned()),
-            column => wrong(format!("column {column} is not in the format of an export")),
+        let line_error = |reason: String| AuditError::Wrong {
+            line: number,
+            what: reason,
+        };
+        let format_error = |error: serde_json::Error| match error.column() {
+            0 => line_error("its fields are not in the format of an export".to_owned()),
+            column => line_error(format!("column {column} is not in the format of an export")),
         };
         let text = text_file::decode(&bytes)
             .whole()
-            .map_err(|line| wrong(line.advice.to_owned()))?;
+            .map_err(|line| line_error(line.advice.to_owned()))?;
         let text = text.trim_ascii();
         // Editors add empty lines; they prove nothing and hide nothing.
         if text.is_empty() {
             continue;
         }
         if reader.wanted.is_none() && text.starts_with("{\"seq\":") {
-            return Err(wrong(NO_PROOF.to_owned()));
+            return Err(line_error(NO_PROOF.to_owned()));
         }
-        let line = serde_json::from_str(text).map_err(not_ours)?;
+        let line = serde_json::from_str(text).map_err(format_error)?;
         reader
             .take_text(line, text)
-            .map_err(|what| wrong(what.to_owned()))?;
+            .map_err(|reason| line_error(reason.to_owned()))?;
     }
 }
 
@@ -200,7 +203,7 @@ impl<'a> Reader<'a> {
     fn take_text(&mut self, line: Line, text: &str) -> Result<(), &'static str> {
         // A duplicate JSON key would show one value to this reader and another to the next.
         if matches!(line, Line::Record(_))
-            && !serde_json::to_string(&line).is_ok_and(|serde_json| serde_json == text)
+            && !serde_json::to_string(&line).is_ok_and(|reserialized| reserialized == text)
         {
             return Err("the record is not written as an export writes it");
         }
@@ -289,25 +292,25 @@ impl<'a> Reader<'a> {
         if self.wanted.is_some() {
             return Err("the first line is repeated");
         }
-        let class_found = [Class::Audit, Class::Control, Class::Attack]
+        let parsed_class = [Class::Audit, Class::Control, Class::Attack]
             .into_iter()
             .find(|known| class_name(*known) == class)
             .ok_or("the class is unknown")?;
-        let wanted = ExportOptions {
-            class: class_found,
+        let options = ExportOptions {
+            class: parsed_class,
             from,
             until,
         };
-        self.trees.insert(class_found, Tree::default());
-        match (format, class_found) {
+        self.trees.insert(parsed_class, Tree::default());
+        match (format, parsed_class) {
             (ONE_CLASS, _) => {}
             (WITH_RECORDS, Class::Audit) => {
                 self.trees.insert(Class::Control, Tree::default());
-                self.entries = Some(Entries::new(wanted.first_values()));
+                self.entries = Some(Entries::new(options.first_values()));
             }
             _ => return Err("a newer version of Palisade wrote it; verify it with that version"),
         }
-        self.wanted = Some(wanted);
+        self.wanted = Some(options);
         self.verified.range = (from.get(), until.get());
         self.verified.cluster = cluster;
         self.verified.class = class;
@@ -347,15 +350,15 @@ impl<'a> Reader<'a> {
 
     /// Checks that the file has exactly the events that the chapter's seal covers.
     fn finish_chapter(&self) -> Result<(), &'static str> {
-        let wanted = self.wanted.ok_or("the first line is missing")?;
-        let Some(seal) = self.seal.as_ref().filter(|seal| wanted.touches(seal)) else {
+        let options = self.wanted.ok_or("the first line is missing")?;
+        let Some(seal) = self.seal.as_ref().filter(|seal| options.touches(seal)) else {
             return if self.trees.values().all(|tree| tree.leaves() == 0) {
                 Ok(())
             } else {
                 Err("events of a chapter out of range")
             };
         };
-        if wanted.class == Kind::ClusterForced.class() && self.passed.is_some() {
+        if options.class == Kind::ClusterForced.class() && self.passed.is_some() {
             return Err("another cluster begins before this chapter, without a forced recovery");
         }
         let is_sealed = |(class, tree): (&Class, &Tree)| {
@@ -373,7 +376,7 @@ impl<'a> Reader<'a> {
     }
 
     fn take_event(&mut self, line: &EventLine) -> Result<(), &'static str> {
-        let (range, mark) = match (self.verified.recent, &self.seal) {
+        let (range, expected_sealed) = match (self.verified.recent, &self.seal) {
             (Some(recent), _) => (
                 self.verified.sealed.saturating_add(1)..=recent.upto,
                 Some(false),
@@ -382,14 +385,17 @@ impl<'a> Reader<'a> {
                 let lists_unproven = self
                     .wanted
                     .is_some_and(|wanted| wanted.class == Class::Control);
-                let mark = line.sealed.filter(|is_sealed| lists_unproven && !is_sealed);
-                (seal.first.index.get()..=seal.last.index.get(), mark)
+                let expected_sealed = line.sealed.filter(|is_sealed| lists_unproven && !is_sealed);
+                (
+                    seal.first.index.get()..=seal.last.index.get(),
+                    expected_sealed,
+                )
             }
             (None, None) => return Err("an event before the first seal"),
         };
-        let place = (line.index, line.ordinal);
-        let is_inside = range.contains(&line.index) && line.sealed == mark;
-        if !is_inside || self.last.is_some_and(|last| place <= last) || self.is_erased {
+        let position = (line.index, line.ordinal);
+        let is_inside = range.contains(&line.index) && line.sealed == expected_sealed;
+        if !is_inside || self.last.is_some_and(|last| position <= last) || self.is_erased {
             return Err("the event is out of place");
         }
         // An event that expires is stored with the attacks, whatever its kind.
@@ -403,7 +409,7 @@ impl<'a> Reader<'a> {
             .ok_or("the event is of another class")?;
         if let Some(recent) = &mut self.verified.recent {
             recent.events += 1;
-        } else if mark.is_some() {
+        } else if expected_sealed.is_some() {
             event
                 .expires()
                 .then_some(())
@@ -420,9 +426,9 @@ impl<'a> Reader<'a> {
             }
         }
         if let Event::Membership(MembershipEvent::ClusterForced(forced)) = &event {
-            self.passed.take_if(|passed| *passed == forced.previous);
+            self.passed.take_if(|previous| *previous == forced.previous);
         }
-        self.last = Some(place);
+        self.last = Some(position);
         self.entries.as_mut().map_or(Ok(()), |entries| {
             entries.take_event(line, event, &self.verified.seals)
         })
@@ -446,8 +452,8 @@ impl<'a> Reader<'a> {
             .seal
             .as_ref()
             .is_some_and(|seal| seal.chapter.get() == chapter);
-        let may_be = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
-        if !is_here || !may_be || self.last.is_some() {
+        let is_erasable = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
+        if !is_here || !is_erasable || self.last.is_some() {
             return Err("events of this class cannot be erased, or not here");
         }
         self.is_erased = true;
@@ -517,8 +523,9 @@ impl<'a> Reader<'a> {
         }
         // An export of a part of the log may lack the announcements of keys.
         let (from, until) = self.verified.range;
-        let mut used = self.verified.keys.values().flatten().chain(&key);
-        if from <= 1 && recent.upto <= until && used.any(|key| entries.host_of(key).is_none()) {
+        let mut used_keys = self.verified.keys.values().flatten().chain(&key);
+        if from <= 1 && recent.upto <= until && used_keys.any(|key| entries.host_of(key).is_none())
+        {
             return Err("a signature is by a key that no host has announced");
         }
         self.verified.signer = key.map(|key| Signer {

@@ -62,8 +62,8 @@ fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
         let (mut checkpoints, _) = Checkpoints::open(&data.0);
         checkpoints.save(state).expect("it is written");
         drop(checkpoints);
-        let (_, found) = Checkpoints::open(&data.0);
-        assert!(same(&found, state));
+        let (_, restored) = Checkpoints::open(&data.0);
+        assert!(same(&restored, state));
     }
 }
 
@@ -71,12 +71,12 @@ fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
 fn a_lock_that_is_held_for_a_moment_is_retried() {
     let data = Scratch::new("locked");
     let state = folded(3);
-    let (mut held, _) = Checkpoints::open(&data.0);
-    held.save(&state).expect("it is written");
+    let (mut open_checkpoints, _) = Checkpoints::open(&data.0);
+    open_checkpoints.save(&state).expect("it is written");
     let (closing, opening) = std::sync::mpsc::channel();
     let holder = std::thread::spawn(move || {
         closing.send(()).expect("the receiver waits");
-        drop(held);
+        drop(open_checkpoints);
     });
     opening.recv().expect("it is about to be closed");
     assert!(same(&Checkpoints::open(&data.0).1, &state));
@@ -108,8 +108,8 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
     fs::write(&path, b"a file").expect("a file stands there");
-    let (mut checkpoints, found) = Checkpoints::open(&data.0);
-    assert!(same(&found, &Folded::default()));
+    let (mut checkpoints, restored) = Checkpoints::open(&data.0);
+    assert!(same(&restored, &Folded::default()));
     checkpoints.save(&state).expect("it is written");
 }
 
@@ -213,23 +213,26 @@ fn most_attacks_are_written_once_and_read_again() {
     see_attacks(&mut folded, 66);
     checkpoints.save(&folded).expect("it is written");
     let files = part_files(&data.0);
-    let written = |file: &PathBuf| {
+    let modified_at = |file: &PathBuf| {
         fs::metadata(file)
             .and_then(|file| file.modified())
             .expect("a file")
     };
     let first = files.first().expect("a part");
-    let at = files.first().map(written);
+    let at = files.first().map(modified_at);
     see_attacks(&mut folded, 66);
     checkpoints.save(&folded).expect("it is written");
-    assert_eq!((part_files(&data.0).len(), Some(written(first))), (2, at));
+    assert_eq!(
+        (part_files(&data.0).len(), Some(modified_at(first))),
+        (2, at)
+    );
     assert!(same(&checkpoints.read(&folded.views.parts()), &folded));
     drop(checkpoints);
     assert!(same(&Checkpoints::open(&data.0).1, &folded));
     fs::write(first, b"damaged").expect("it is damaged");
-    let (mut checkpoints, begun) = Checkpoints::open(&data.0);
+    let (mut checkpoints, restored) = Checkpoints::open(&data.0);
     assert_eq!(
-        begun.views.applied(),
+        restored.views.applied(),
         LogIndex::default(),
         "replayed from the log instead"
     );
@@ -277,7 +280,7 @@ fn contains_text(directory: &Path, text: &str) -> bool {
 fn contains_block(data: &Path, block: u32) -> bool {
     let address = (0x5000_0000 + block).to_be_bytes();
     let bytes = fs::read(data.join(DIRECTORY).join("db")).expect("sled's file");
-    bytes.windows(address.len()).any(|found| found == address)
+    bytes.windows(address.len()).any(|window| window == address)
 }
 
 /// A temporary directory that is removed when the test ends.

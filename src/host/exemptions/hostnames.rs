@@ -75,11 +75,11 @@ impl Names {
 
     /// The addresses that are still valid, each with its name.
     pub(crate) fn addresses(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, &str)> {
-        let holding = self
+        let valid_answers = self
             .0
             .iter()
             .filter(move |(_, answer)| now.since(answer.at) < ANSWER_LIFETIME);
-        holding.flat_map(|(name, answer)| {
+        valid_answers.flat_map(|(name, answer)| {
             answer
                 .addresses
                 .iter()

@@ -101,9 +101,9 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let text = read()?;
     let config = config::parse(configuration, &text).map_err(anyhow::Error::from)?;
     let cluster = ClusterId::new(system::random()?);
-    let mark: String = cluster.to_string().chars().take(MARK).collect();
-    let new_text = text_for(&config, &text, cluster, &mark)?;
-    let new = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
+    let id_tag: String = cluster.to_string().chars().take(MARK).collect();
+    let new_text = text_for(&config, &text, cluster, &id_tag)?;
+    let new_config = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
     // The data is kept, so the host keeps the incarnation that the log has recorded.
     let incarnation = DataDirectory::open(&config.data)
         .incarnation()
@@ -114,50 +114,51 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
         incarnation,
     };
     // The open WAL keeps the directory locked until the new configuration is in place.
-    let (wal, found) = Wal::open(
+    let (wal, recovered) = Wal::open(
         Arc::new(StdDisk),
         &config.data,
         replayed::setup(identity(&config)),
     )?;
     let replayed = ReplayedLog::fold(&config.data, &wal.reader())?;
-    let making = beside(&config.data, MAKING);
-    remove(&making)?;
+    let unfinished = beside(&config.data, MAKING);
+    remove(&unfinished)?;
     let host = config.host;
     if !replayed.members.voters.contains(&host) && !replayed.members.learners.contains(&host) {
         return Err(Refusal::Removed(host).into());
     }
     let new_directory = NewDataDirectory {
-        data: &making,
+        data: &unfinished,
         old: &config.data,
-        identity: (identity(&config), identity(&new)),
+        identity: (identity(&config), identity(&new_config)),
         replayed: &replayed,
     };
-    let (written, removed) = new_directory.make(&wal, &found)?;
-    fs::rename(&making, &new.data).with_context(|| format!("make {}", new.data.display()))?;
-    sync_parent(&new.data)?;
-    make_identity(&new)?;
-    let old_configuration = beside(configuration, &format!(".before-{mark}"));
+    let (written, removed) = new_directory.make(&wal, &recovered)?;
+    fs::rename(&unfinished, &new_config.data)
+        .with_context(|| format!("make {}", new_config.data.display()))?;
+    sync_parent(&new_config.data)?;
+    make_identity(&new_config)?;
+    let old_configuration = beside(configuration, &format!(".before-{id_tag}"));
     replace(configuration, &new_text, &old_configuration)?;
     Ok(Forced {
         previous: config.cluster.id,
         cluster,
         host,
-        kept: found.last.index,
-        committed: found.hard_state.commit,
+        kept: recovered.last.index,
+        committed: recovered.hard_state.commit,
         written,
         attacks_lost_upto: replayed.attacks_lost_upto,
         removed,
-        data: new.data,
+        data: new_config.data,
         old_data: config.data,
         old_configuration,
-        ca_key: new.cluster.ca_key,
+        ca_key: new_config.cluster.ca_key,
     })
 }
 
 /// Builds the text of the new cluster's configuration. The host keeps its engine service and its
 /// pools, although its data directory gets another name.
-fn text_for(old: &Config, text: &str, cluster: ClusterId, mark: &str) -> anyhow::Result<String> {
-    let text = rewrite::for_another_cluster(text, cluster, mark)?;
+fn text_for(old: &Config, text: &str, cluster: ClusterId, id_tag: &str) -> anyhow::Result<String> {
+    let text = rewrite::for_another_cluster(text, cluster, id_tag)?;
     if !old.engines.exists() || config::parse(&old.file, &text)?.engines == old.engines {
         return Ok(text);
     }
@@ -184,11 +185,11 @@ impl NewDataDirectory<'_> {
     fn make(
         &self,
         old: &Wal<StdDisk>,
-        found: &Recovered,
+        recovered: &Recovered,
     ) -> anyhow::Result<(LogIndex, Vec<HostId>)> {
         StdDisk.create_dir(self.data)?;
-        self.link_chapters(found.last.index)?;
-        self.link_states(found.last.index)?;
+        self.link_chapters(recovered.last.index)?;
+        self.link_states(recovered.last.index)?;
         let (_, founders) =
             wal::beginning(&StdDisk, self.old)?.context("the log has no beginning")?;
         let mut wal = Wal::create(
@@ -197,7 +198,7 @@ impl NewDataDirectory<'_> {
             replayed::setup(self.identity.1),
             founders,
         )?;
-        self.leave_to_chapters(&mut wal, found)?;
+        self.leave_to_chapters(&mut wal, recovered)?;
         // A chapter that was cut and not sealed yet is sealed from its entries.
         let cut = self
             .replayed
@@ -205,11 +206,11 @@ impl NewDataDirectory<'_> {
             .chapters()
             .last_cut()
             .map_or(LogIndex::default(), |(_, last)| last);
-        copy_entries(old, &mut wal, found, cut)?;
+        copy_entries(old, &mut wal, recovered, cut)?;
         self.seal_what_is_cut(&wal)?;
-        self.leave_to_chapters(&mut wal, found)?;
-        copy_entries(old, &mut wal, found, found.last.index)?;
-        let said = self.append_recovery(&mut wal, found)?;
+        self.leave_to_chapters(&mut wal, recovered)?;
+        copy_entries(old, &mut wal, recovered, recovered.last.index)?;
+        let recovery_index = self.append_recovery(&mut wal, recovered)?;
         self.save_older_state(&wal)?;
         drop(wal);
         self.copy_spool()?;
@@ -218,7 +219,7 @@ impl NewDataDirectory<'_> {
         }
         self.link_folder(shared_files::FOLDER)?;
         self.link_folder(SECRET_KEYS)?;
-        Ok((said, self.others()))
+        Ok((recovery_index, self.others()))
     }
 
     /// The hosts that are removed.
@@ -332,13 +333,21 @@ impl NewDataDirectory<'_> {
     }
 
     /// Makes the log begin after the existing chapters, which belong to the old cluster.
-    fn leave_to_chapters(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<()> {
+    fn leave_to_chapters(
+        &self,
+        wal: &mut Wal<StdDisk>,
+        recovered: &Recovered,
+    ) -> anyhow::Result<()> {
         let seals = chapter::seals(&StdDisk, self.data)?;
         if let Some(seal) = seals
             .last()
             .filter(|seal| wal.reader().base().index < seal.last.index)
         {
-            wal.reset(seal.last, &seal.members, committed(found, seal.last.index))?;
+            wal.reset(
+                seal.last,
+                &seal.members,
+                committed(recovered, seal.last.index),
+            )?;
         }
         Ok(())
     }
@@ -348,15 +357,15 @@ impl NewDataDirectory<'_> {
     fn append_recovery(
         &self,
         wal: &mut Wal<StdDisk>,
-        found: &Recovered,
+        recovered: &Recovered,
     ) -> anyhow::Result<LogIndex> {
         let WalIdentity { cluster, host, .. } = self.identity.0;
-        let last = found.last.index;
+        let last = recovered.last.index;
         let term = Term::new(
-            found
+            recovered
                 .hard_state
                 .term
-                .max(found.last.term)
+                .max(recovered.last.term)
                 .get()
                 .saturating_add(1),
         );
@@ -383,8 +392,8 @@ impl NewDataDirectory<'_> {
                 by: by.clone(),
             }))
         });
-        let order = Event::Membership(MembershipEvent::ClusterForced(forced));
-        let events = std::iter::once(order).chain(removed).collect();
+        let forced_event = Event::Membership(MembershipEvent::ClusterForced(forced));
+        let events = std::iter::once(forced_event).chain(removed).collect();
         let first = LogPosition {
             term,
             index: last.next(),
@@ -410,14 +419,14 @@ impl NewDataDirectory<'_> {
             .learners
             .contains(&host)
             .then_some(Change::Promote(host));
-        let leave = members
+        let leaving = members
             .voters
             .iter()
             .chain(&members.learners)
             .filter(|other| **other != host);
         let changes: Vec<Change> = promoted
             .into_iter()
-            .chain(leave.map(|other| Change::Remove(*other)))
+            .chain(leaving.map(|other| Change::Remove(*other)))
             .collect();
         for change in changes {
             let index = entries
@@ -442,7 +451,7 @@ impl NewDataDirectory<'_> {
         if !self.old.join("spool").exists() {
             return Ok(());
         }
-        let (before, after) = self.identity;
+        let (old_identity, new_identity) = self.identity;
         let open = |data, identity| {
             let given_upto = OriginSequence::default();
             let options = SpoolOptions::default();
@@ -456,14 +465,14 @@ impl NewDataDirectory<'_> {
             };
             Spool::open(Arc::new(StdDisk), data, setup).map(|(spool, _)| spool)
         };
-        let old = open(self.old, before)?;
-        let mut new = open(self.data, after)?;
-        let taken = self
+        let old = open(self.old, old_identity)?;
+        let mut new = open(self.data, new_identity)?;
+        let acknowledged = self
             .replayed
             .model
-            .acknowledged(before.host, before.incarnation);
+            .acknowledged(old_identity.host, old_identity.incarnation);
         let mut records: Vec<SpoolRecord> = Vec::new();
-        for item in old.pending(taken.next()) {
+        for item in old.pending(acknowledged.next()) {
             match item? {
                 SpoolItem::Record(record) => records.push(record),
                 SpoolItem::Dropped(_) => {}
@@ -497,7 +506,7 @@ impl NewDataDirectory<'_> {
 fn copy_entries(
     old: &Wal<StdDisk>,
     new: &mut Wal<StdDisk>,
-    found: &Recovered,
+    recovered: &Recovered,
     last: LogIndex,
 ) -> anyhow::Result<()> {
     let reader = old.reader();
@@ -509,7 +518,7 @@ fn copy_entries(
             .ok_or_else(|| anyhow!("entry {next} is not in the log"))?
             .index;
         new.append(&Batch {
-            hard_state: committed(found, upto),
+            hard_state: committed(recovered, upto),
             entries: &entries,
             conf_state: None,
             durability: Durability::Sync,
@@ -520,9 +529,9 @@ fn copy_entries(
 }
 
 /// Builds the Raft state in which all copied entries count as committed.
-fn committed(found: &Recovered, commit: LogIndex) -> HardState {
+fn committed(recovered: &Recovered, commit: LogIndex) -> HardState {
     HardState {
-        term: found.hard_state.term,
+        term: recovered.hard_state.term,
         vote: None,
         commit,
     }
@@ -572,10 +581,14 @@ pub(super) fn give_to_host(path: &Path) -> anyhow::Result<()> {
 fn replace(configuration: &Path, text: &str, old: &Path) -> anyhow::Result<()> {
     let not_replaced = || format!("replace {}", configuration.display());
     let draft = Draft::beside(configuration, whole_file::PRIVATE).with_context(not_replaced)?;
-    let before = fs::metadata(configuration)?;
-    draft.file().set_permissions(before.permissions())?;
+    let old_metadata = fs::metadata(configuration)?;
+    draft.file().set_permissions(old_metadata.permissions())?;
     if rustix::process::geteuid().is_root() {
-        fchown(draft.file(), Some(before.uid()), Some(before.gid()))?;
+        fchown(
+            draft.file(),
+            Some(old_metadata.uid()),
+            Some(old_metadata.gid()),
+        )?;
     }
     link_or_copy(configuration, old)?;
     draft.commit(text.as_bytes()).with_context(not_replaced)

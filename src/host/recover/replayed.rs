@@ -95,7 +95,7 @@ pub(super) fn last_accepted(
 
 /// Builds a log entry with these events. Its time is later than that of all accepted commands.
 pub(super) fn entry(
-    at: LogPosition,
+    position: LogPosition,
     host: HostId,
     after: Timestamp,
     events: Vec<Event>,
@@ -107,7 +107,7 @@ pub(super) fn entry(
         event,
     };
     entry_of(
-        at,
+        position,
         &envelope(host, after, events.into_iter().map(recorded).collect())?,
     )
 }
@@ -130,10 +130,10 @@ pub(super) fn envelope(
     })
 }
 
-pub(super) fn entry_of(at: LogPosition, envelope: &Envelope) -> anyhow::Result<LogEntry> {
+pub(super) fn entry_of(position: LogPosition, envelope: &Envelope) -> anyhow::Result<LogEntry> {
     Ok(LogEntry {
-        index: at.index,
-        term: at.term,
+        index: position.index,
+        term: position.term,
         kind: EntryKind::Normal,
         data: envelope.encode()?,
     })

@@ -47,9 +47,9 @@ pub struct Restored {
 /// Appends a backed-up state to the log of a stopped host. The host must be the only one of its
 /// cluster, and must have nothing that could collide with the state.
 pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverError> {
-    let refused = |why: String| RecoverError::from(Refusal::Unfit(why));
-    let mut state =
-        State::decode(bytes).map_err(|why| refused(format!("cannot use the state: {why:#}")))?;
+    let refused = |reason: String| RecoverError::from(Refusal::Unfit(reason));
+    let mut state = State::decode(bytes)
+        .map_err(|reason| refused(format!("cannot use the state: {reason:#}")))?;
     if !config.data.join("wal").exists() {
         return Err(refused(
             "this host has never run: start it once, and stop it again".to_owned(),
@@ -65,7 +65,8 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         host,
         incarnation,
     };
-    let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity))?;
+    let (mut wal, recovered) =
+        Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity))?;
     let ReplayedLog {
         mut model, members, ..
     } = ReplayedLog::fold(&config.data, &wal.reader())?;
@@ -82,7 +83,11 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     let (records, others): (Vec<_>, Vec<_>) = others
         .into_iter()
         .partition(|recorded| recorded.event.kind() == Kind::RecordCarried);
-    let term = found.hard_state.term.max(found.last.term).max(Term::new(1));
+    let term = recovered
+        .hard_state
+        .term
+        .max(recovered.last.term)
+        .max(Term::new(1));
     for events in [records, lists] {
         let entries = state::entries(events, model.next_accepted_at(system::now()));
         append(&mut wal, &mut model, host, term, entries)?;
@@ -108,11 +113,13 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     ));
     append(&mut wal, &mut model, host, term, entries)?;
 
-    let off = model
+    let disabled_plans = model
         .compute()
         .plans()
         .filter(|plan| !plan.schedule.is_enabled);
-    let jobs_off = off.map(|plan| plan.schedule.name.clone()).collect();
+    let jobs_off = disabled_plans
+        .map(|plan| plan.schedule.name.clone())
+        .collect();
     Ok(Restored {
         previous,
         saved_at,
@@ -175,14 +182,14 @@ fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>
 
 fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
     let compute = model.compute();
-    let has = [
+    let obstacles = [
         (!is_alone, "other hosts"),
         (model.accounts().users().next().is_some(), "users"),
         (compute.servers().next().is_some(), "virtual servers"),
         (compute.networks().next().is_some(), "networks"),
         (compute.datasets().next().is_some(), "datasets"),
     ];
-    if let Some((_, what)) = has.into_iter().find(|(has, _)| *has) {
+    if let Some((_, what)) = obstacles.into_iter().find(|(obstacles, _)| *obstacles) {
         return Err(format!(
             "this cluster has {what} already; a state goes into a new cluster of one host"
         ));
@@ -207,20 +214,20 @@ fn adapt_to_host(
         .host(config.host)
         .map_or(&[][..], |host| &host.capabilities.pools);
     let mut left_out = Vec::new();
-    let mut homeless = None;
+    let mut dataset_without_pool = None;
     events.retain_mut(
         |recorded| match state::fit(&mut recorded.event, config.host, pools) {
             Ok(()) => true,
             Err(unfit) => {
                 match unfit {
-                    NotRestorable::NoPool(dataset) => homeless = Some(dataset),
+                    NotRestorable::NoPool(dataset) => dataset_without_pool = Some(dataset),
                     NotRestorable::ToSite(job, site) => left_out.push((job, site)),
                 }
                 false
             }
         },
     );
-    homeless.map_or(Ok(left_out), |dataset| {
+    dataset_without_pool.map_or(Ok(left_out), |dataset| {
         Err(format!(
             "the dataset {dataset} needs a pool: start the host, run `palisade storage init`, and stop it again"
         ))

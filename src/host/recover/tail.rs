@@ -87,8 +87,8 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         Some(loss) => loss.bytes,
         None => cut_before(data)?,
     };
-    let (mut wal, found) = Wal::open(Arc::new(StdDisk), data, replayed::setup(identity))?;
-    let kept = found.last.index;
+    let (mut wal, recovered) = Wal::open(Arc::new(StdDisk), data, replayed::setup(identity))?;
+    let kept = recovered.last.index;
     let host = identity.host;
     for header in node::state::headers((&StdDisk, data))
         .into_iter()
@@ -106,7 +106,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         &mut wal,
         data,
         host,
-        found.hard_state.term.max(found.last.term),
+        recovered.hard_state.term.max(recovered.last.term),
         event,
     )?;
     drop(wal);
@@ -130,12 +130,12 @@ fn append_recovery(
     let after = replayed::last_accepted(data, &wal.reader())?;
     // A log without a committed entry has no term yet.
     let term = term.max(Term::new(1));
-    let at = LogPosition {
+    let position = LogPosition {
         term,
         index: event.last.next(),
     };
     let events = vec![Event::Membership(MembershipEvent::TailLossAccepted(event))];
-    let entry = replayed::entry(at, host, after, events)?;
+    let entry = replayed::entry(position, host, after, events)?;
     replayed::commit(wal, host, term, &[entry], None)
 }
 
@@ -144,7 +144,7 @@ fn append_recovery(
 fn refuse_running(data: &Path) -> Result<(), RecoverError> {
     let path = data.join("LOCK");
     match StdDisk.lock(&path) {
-        Ok(_held) => Ok(()),
+        Ok(_lock) => Ok(()),
         Err(error) if error.is_locked() => Err(Refusal::Running(path).into()),
         Err(error) => Err(error.into()),
     }

@@ -80,14 +80,14 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
         "{}",
         after[before.len()]
     );
-    let (wal, found) = Wal::open(
+    let (wal, opened) = Wal::open(
         Arc::new(StdDisk),
         &new.data,
         replayed::setup(identity(&new)),
     )
     .unwrap();
-    assert_eq!(found.conf_state, ConfState::new([HostId::new(2)], []));
-    assert_eq!(found.hard_state.commit, found.last.index);
+    assert_eq!(opened.conf_state, ConfState::new([HostId::new(2)], []));
+    assert_eq!(opened.hard_state.commit, opened.last.index);
     assert_eq!(
         wal.reader().base().index,
         LogIndex::new(5),
@@ -102,7 +102,7 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
 #[test]
 fn a_running_host_is_never_recovered() {
     let host = Stopped::new("running", 1, 1);
-    let _held = StdDisk.lock(&host.config.data.join("LOCK")).unwrap();
+    let _lock = StdDisk.lock(&host.config.data.join("LOCK")).unwrap();
     for error in [
         force_new_cluster(&host.configuration).unwrap_err(),
         accept_tail_loss(&host.config.data, Others::Count).unwrap_err(),

@@ -73,18 +73,18 @@ impl Submit for ApiBackend {
     fn submit(
         &self,
         id: CommandId,
-        by: Caller,
+        caller: Caller,
         body: CommandBody,
     ) -> BoxFuture<'_, Result<Accepted, SubmitError>> {
-        self.host.submit(id, by, body).boxed()
+        self.host.submit(id, caller, body).boxed()
     }
 
     fn prepare_geo_database(
         &self,
         source: GeoSource,
-        doubts: OnSuspiciousDatabase,
+        on_suspicious: OnSuspiciousDatabase,
     ) -> BoxFuture<'_, Result<GeoDatabase, Refusal>> {
-        self.geo.prepare(source, doubts).boxed()
+        self.geo.prepare(source, on_suspicious).boxed()
     }
 
     fn fetch_license(&self, key: String) -> BoxFuture<'_, Result<Vec<u8>, LicenseFetchError>> {
@@ -113,7 +113,7 @@ impl Submit for ApiBackend {
         self.checkpoints.rebuild(&self.host.state)
     }
 
-    fn rotate_authority(&self, by: Caller) -> BoxFuture<'_, Result<[u8; 32], SubmitError>> {
+    fn rotate_authority(&self, caller: Caller) -> BoxFuture<'_, Result<[u8; 32], SubmitError>> {
         async move {
             let leader = self
                 .host
@@ -125,11 +125,11 @@ impl Submit for ApiBackend {
                 SubmitError::Rejected(Refusal::new(code, RefusalText::from_plain_text(detail)))
             };
             if leader == self.host.identity.host {
-                return self.enrolment.rotate(by).await.map_err(refused);
+                return self.enrolment.rotate(caller).await.map_err(refused);
             }
             let address = self.host.address_of(leader).ok_or(SubmitError::Busy)?;
-            let asked = bulk::ask_for_authority(&self.host, leader, address, &by).await;
-            asked.map_err(|error| refused(format!("{error:#}")))
+            let result = bulk::ask_for_authority(&self.host, leader, address, &caller).await;
+            result.map_err(|error| refused(format!("{error:#}")))
         }
         .boxed()
     }
@@ -188,10 +188,10 @@ impl Reads for ApiBackend {
             .exempt_networks
             .read()
             .unwrap_or_else(PoisonError::into_inner);
-        let (network, by) = exemption_of(&exempt, projections::canonical(address))?;
+        let (network, reason) = exemption_of(&exempt, projections::canonical(address))?;
         Some(ExemptNetwork {
             network,
-            by: by.clone(),
+            by: reason.clone(),
         })
     }
 
@@ -249,16 +249,16 @@ impl Reads for ApiBackend {
                 .ok()?;
             let cluster = self.cluster();
             let lag = cluster.commit.get().saturating_sub(cluster.applied.get());
-            let frame = self
+            let status = self
                 .host
                 .state
                 .checkpoint_status
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner);
-            let places = progress.into_iter().zip(frame.saved);
+            let with_checkpoints = progress.into_iter().zip(status.saved);
             Some(
-                places
-                    .map(|(progress, saved)| projection_view(progress, saved, lag, &frame))
+                with_checkpoints
+                    .map(|(progress, saved)| projection_view(progress, saved, lag, &status))
                     .collect(),
             )
         }
@@ -266,13 +266,13 @@ impl Reads for ApiBackend {
     }
 
     fn diverged(&self) -> Vec<String> {
-        let frame = self
+        let status = self
             .host
             .state
             .checkpoint_status
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        frame.diverged.keys().cloned().collect()
+        status.diverged.keys().cloned().collect()
     }
 
     fn confirm(&self) -> BoxFuture<'_, Option<LogIndex>> {
@@ -321,22 +321,22 @@ fn projection_view(
     progress: Progress,
     saved: LogIndex,
     lag: u64,
-    frame: &CheckpointStatus,
+    status: &CheckpointStatus,
 ) -> ProjectionView {
     let name = progress.to_string();
     ProjectionView {
         progress,
         lag,
         checkpoint: (saved != LogIndex::default()).then_some(saved),
-        rebuild: frame.rebuild.map(|folded| RebuildView {
-            number: frame.rebuilds,
+        rebuild: status.rebuild.map(|folded| RebuildView {
+            number: status.rebuilds,
             folded,
         }),
-        last_rebuild: frame
+        last_rebuild: status
             .last
             .as_ref()
             .map(|ended| (ended.number, rebuild_end(ended, &name))),
-        diverged_at: frame.diverged.get(&name).copied(),
+        diverged_at: status.diverged.get(&name).copied(),
     }
 }
 

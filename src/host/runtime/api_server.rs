@@ -26,11 +26,11 @@ pub(crate) fn start(
     stop: watch::Receiver<bool>,
 ) -> anyhow::Result<HttpServer> {
     let data = DataDirectory::open(&config.data);
-    let draw: Random = Arc::new(|bytes| getrandom::fill(bytes).map_err(|_| NoRandomness));
-    let (local_token, text) = LocalToken::generate(&draw)?;
+    let random: Random = Arc::new(|bytes| getrandom::fill(bytes).map_err(|_| NoRandomness));
+    let (local_token, text) = LocalToken::generate(&random)?;
     data.replace(LOCAL_TOKEN, &text)
         .context("leave the local token for the command line")?;
-    let metrics_token = metrics_token(&data, &draw).context("keep the token of /metrics")?;
+    let metrics_token = metrics_token(&data, &random).context("keep the token of /metrics")?;
     let version = env!("CARGO_PKG_VERSION").to_owned();
     let server = api::Config {
         transport: transport(config)?,
@@ -55,7 +55,7 @@ pub(crate) fn start(
         secrets,
         audit,
         reads: backend,
-        random: draw,
+        random,
     };
     Ok(HttpServer::start(listener, server, ports, stop)?)
 }
@@ -95,20 +95,20 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
 
 /// Loads the token for `/metrics`, or generates it at the first start. A damaged token is replaced,
 /// since a problem with monitoring must not keep a host from starting its protection.
-fn metrics_token(data: &DataDirectory, draw: &Random) -> anyhow::Result<LocalToken> {
-    let kept = data.text(METRICS_TOKEN).ok();
-    if let Some(token) = kept
+fn metrics_token(data: &DataDirectory, random: &Random) -> anyhow::Result<LocalToken> {
+    let stored = data.text(METRICS_TOKEN).ok();
+    if let Some(token) = stored
         .as_deref()
         .and_then(|text| LocalToken::from_text(&text_file::decode(text.as_bytes()).text).ok())
     {
         return Ok(token);
     }
-    if kept.as_deref() != Some("") {
+    if stored.as_deref() != Some("") {
         tracing::warn!(
             "{METRICS_TOKEN} was damaged and is replaced; give the new one to your monitoring"
         );
     }
-    let (token, text) = LocalToken::generate(draw)?;
+    let (token, text) = LocalToken::generate(random)?;
     data.replace(METRICS_TOKEN, &text)?;
     Ok(token)
 }

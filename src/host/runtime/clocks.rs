@@ -71,9 +71,9 @@ impl Clocks {
 
     /// The monotonic time of a packet's time stamp, which the kernel takes from the system's clock.
     pub(crate) fn monotonic_of(&self, stamp: Timestamp) -> Duration {
-        let passed = system_nanos() - i128::from(stamp.nanos());
+        let age_nanos = system_nanos() - i128::from(stamp.nanos());
         self.started.elapsed().saturating_sub(Duration::from_nanos(
-            u64::try_from(passed).unwrap_or_default(),
+            u64::try_from(age_nanos).unwrap_or_default(),
         ))
     }
 }
@@ -94,12 +94,12 @@ struct Wall {
 
 impl Wall {
     fn read(&mut self, monotonic: Duration, system: i128) -> i128 {
-        let passed =
+        let elapsed =
             i128::try_from(monotonic.saturating_sub(self.read_at).as_nanos()).unwrap_or_default();
-        let carried_on = self.nanos + passed;
-        let most = passed / FOLLOW;
+        let extrapolated = self.nanos + elapsed;
+        let max_correction = elapsed / FOLLOW;
         self.read_at = self.read_at.max(monotonic);
-        self.nanos = carried_on + (system - carried_on).clamp(-most, most);
+        self.nanos = extrapolated + (system - extrapolated).clamp(-max_correction, max_correction);
         self.nanos
     }
 }
@@ -110,13 +110,13 @@ mod tests {
 
     const SECOND: i128 = 1_000_000_000;
 
-    /// Reads the wall clock every tenth of a second, while the system's clock is wrong by `off`.
-    fn run(wall: &mut Wall, from: u64, seconds: u64, off: i128) -> i128 {
+    /// Reads the wall clock every tenth of a second, while the system's clock is wrong by `offset`.
+    fn run(wall: &mut Wall, from: u64, seconds: u64, offset: i128) -> i128 {
         let mut read = wall.nanos;
         for tenth in 1..=seconds * 10 {
             let monotonic = Duration::from_secs(from) + Duration::from_millis(100 * tenth);
             let truth = i128::try_from(monotonic.as_nanos()).unwrap();
-            read = wall.read(monotonic, truth + off);
+            read = wall.read(monotonic, truth + offset);
         }
         read
     }

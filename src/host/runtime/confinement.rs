@@ -52,9 +52,9 @@ pub(crate) fn prepare() -> anyhow::Result<()> {
 /// kernel without seccomp or Landlock is no error.
 pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessView> {
     let landlock = files::restrict(&rights.files).context("restrict access to files (Landlock)")?;
-    let kept = keep_only(rights.capabilities).context("drop capabilities")?;
+    let kept_capabilities = keep_only(rights.capabilities).context("drop capabilities")?;
     let seccomp = calls::restrict(rights.calls).context("restrict system calls (seccomp)")?;
-    let capabilities = kept
+    let capabilities = kept_capabilities
         .iter_names()
         .map(|(name, _)| format!("CAP_{name}"))
         .collect();
@@ -69,12 +69,12 @@ pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessVi
 
 /// Whether this kernel offers seccomp and Landlock. They are tried on a temporary thread.
 pub fn offered() -> [SandboxState; 2] {
-    let tried = std::thread::spawn(|| {
+    let trial = std::thread::spawn(|| {
         let landlock = files::restrict(&Files::None);
         [calls::restrict(Calls::Launcher), landlock]
-            .map(|guard| guard.unwrap_or(SandboxState::Unavailable))
+            .map(|state| state.unwrap_or(SandboxState::Unavailable))
     });
-    tried.join().unwrap_or([SandboxState::Unavailable; 2])
+    trial.join().unwrap_or([SandboxState::Unavailable; 2])
 }
 
 /// Drops all capabilities except `needed`. With `no_new_privs`, a program that the process runs,
@@ -92,7 +92,7 @@ fn keep_only(mut needed: CapabilitySet) -> rustix::io::Result<CapabilitySet> {
         needed |= CapabilitySet::SYS_ADMIN;
     }
     let [effective, permitted, inheritable] =
-        [effective, permitted, inheritable].map(|held| held & needed);
+        [effective, permitted, inheritable].map(|set| set & needed);
     thread::set_capabilities(
         None,
         CapabilitySets {

@@ -90,7 +90,7 @@ pub(crate) fn start(
 impl Driver {
     fn run(mut self) -> Result<(), HaltReason> {
         loop {
-            let (mut inputs, stop) = self.wait();
+            let (mut inputs, must_stop) = self.wait();
             // Give the node the WAL writer's progress before the peers' answers to those entries
             // (`consensus::rt`).
             let persisted = self.sinks.writer.persisted();
@@ -115,16 +115,18 @@ impl Driver {
                 .drain(..)
                 .try_for_each(|output| self.execute(output, now))?;
             self.gathers_until = self.node.gathers_until(now);
-            if let Some(request) =
-                self.held
-                    .take_due(if stop { Duration::MAX } else { now.monotonic })
-            {
+            if let Some(request) = self.held.take_due(if must_stop {
+                Duration::MAX
+            } else {
+                now.monotonic
+            }) {
                 self.sinks.writer.submit(request);
             }
             // Publish the applied index last, so that woken tasks already see the members and CAs
             // of these entries.
             let applied = self.applied;
-            let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
+            let advance =
+                |published: &mut LogIndex| std::mem::replace(published, applied) != applied;
             self.sinks.host.state.applied.send_if_modified(advance);
             self.reply();
             self.sinks
@@ -132,7 +134,7 @@ impl Driver {
                 .state
                 .has_iterated
                 .store(true, Ordering::Relaxed);
-            if stop {
+            if must_stop {
                 return Ok(());
             }
         }
@@ -169,12 +171,12 @@ impl Driver {
         } else {
             Commands::Wake
         };
-        let within = match self.node.is_folding() {
+        let timeout = match self.node.is_folding() {
             true => Duration::ZERO,
             false => due.saturating_sub(self.sinks.host.clocks.now().monotonic),
         };
         let mut inputs = Vec::new();
-        for message in self.inbox.take(within, commands, MAX_INPUTS_PER_ITERATION) {
+        for message in self.inbox.take(timeout, commands, MAX_INPUTS_PER_ITERATION) {
             match message {
                 Message::Input(input) => inputs.push(input),
                 Message::Peer(event) => inputs.extend(from_peer(event, &self.sinks.host)),
@@ -203,7 +205,10 @@ impl Driver {
             Output::Send { to, message } => self.send(to, message),
             Output::Spool(record) => self.sinks.spool.append(record),
             Output::SpoolTaken { upto } => self.sinks.spool.taken(upto),
-            Output::ReadSpool { from, most } => self.sinks.spool.read(from, most),
+            Output::ReadSpool {
+                from,
+                most: max_records,
+            } => self.sinks.spool.read(from, max_records),
             Output::Persist(request) => {
                 if let Some(request) = self.held.pass(request, now.monotonic) {
                     self.sinks.writer.submit(request);
@@ -286,12 +291,12 @@ fn from_peer(event: PeerEvent, host: &HostHandle) -> Option<Input> {
         PeerInput::IncarnationMismatch => Some(Input::IncarnationMismatch { by: from }),
         PeerInput::Twin(sign) => Some(Input::Twin { by: from, sign }),
         PeerInput::TwinRefused { source } => {
-            let seen = (source, host.clocks.now().monotonic);
+            let sighting = (source, host.clocks.now().monotonic);
             host.state
                 .twins
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
-                .insert(from, seen);
+                .insert(from, sighting);
             None
         }
         PeerInput::Disconnected => {

@@ -169,14 +169,14 @@ impl HostHandle {
         if refusal.code != "malformed" {
             return refusal;
         }
-        let older = self.overview().as_ref().and_then(|overview| {
+        let older_leader = self.overview().as_ref().and_then(|overview| {
             let leader = overview
                 .hosts
                 .iter()
                 .find(|host| Some(host.host) == overview.leader)?;
             (leader.status.level < LEVEL).then_some(leader.host)
         });
-        older.map_or(refusal, |host| Refusal {
+        older_leader.map_or(refusal, |host| Refusal {
             code: "older_host".to_owned(),
             field: None,
             remedy: None,
@@ -204,12 +204,12 @@ impl HostHandle {
         if after.get() + TAIL < applied.get() {
             return Tail::TooOld;
         }
-        let Ok(read) = self.log.entries(after.next(), applied.next(), TAIL_BYTES) else {
+        let Ok(log_entries) = self.log.entries(after.next(), applied.next(), TAIL_BYTES) else {
             return Tail::TooOld;
         };
         let mut upto = after;
         let mut entries = Vec::new();
-        for entry in read.into_iter().take(max) {
+        for entry in log_entries.into_iter().take(max) {
             upto = entry.index;
             if entry.kind == EntryKind::Normal
                 && let Ok(envelope) = Envelope::decode(&entry.data)
@@ -242,13 +242,13 @@ impl HostHandle {
 
     /// Where a member is reached.
     pub(crate) fn address_of(&self, host: HostId) -> Option<SocketAddr> {
-        let said = self
+        let logged_address = self
             .state
             .members
             .borrow()
             .get(&host)
-            .and_then(|known| known.peer);
-        self.addresses.of(host, said)
+            .and_then(|member| member.peer);
+        self.addresses.of(host, logged_address)
     }
 
     /// Opens a bulk connection to another host. While `address` does not work, it uses one of the

@@ -21,7 +21,7 @@ impl Hangups {
     pub(crate) fn listen(tokio: &Runtime) -> std::io::Result<Self> {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let ends_with_terminal = has_terminal() && !is_ignored(&status);
-        let _inside = tokio.enter();
+        let _runtime_guard = tokio.enter();
         Ok(Self {
             signal: signal(SignalKind::hangup())?,
             ends_with_terminal,

@@ -37,23 +37,27 @@ impl Addresses {
     }
 
     /// A member's address. The address in the log takes precedence over the start-up configuration.
-    pub(crate) fn of(&self, host: HostId, said: Option<SocketAddr>) -> Option<SocketAddr> {
-        said.or_else(|| self.configured.get(&host).copied())
+    pub(crate) fn of(
+        &self,
+        host: HostId,
+        logged_address: Option<SocketAddr>,
+    ) -> Option<SocketAddr> {
+        logged_address.or_else(|| self.configured.get(&host).copied())
     }
 
     /// The other members with their addresses.
     pub(crate) fn resolve(&self, members: &Members) -> BTreeMap<HostId, SocketAddr> {
         let others = members.iter().filter(|(host, _)| **host != self.this_host);
         others
-            .filter_map(|(host, known)| Some((*host, self.of(*host, known.peer)?)))
+            .filter_map(|(host, member)| Some((*host, self.of(*host, member.peer)?)))
             .collect()
     }
 
     /// The other members with their addresses and incarnations, for the transport.
     pub(crate) fn peers(&self, members: &Members) -> Peers {
-        let incarnation = |host| members.get(&host).and_then(|known| known.incarnation);
-        let reached = self.resolve(members).into_iter();
-        reached
+        let incarnation = |host| members.get(&host).and_then(|member| member.incarnation);
+        let addresses = self.resolve(members).into_iter();
+        addresses
             .map(|(host, address)| {
                 (
                     host,
@@ -76,11 +80,11 @@ impl Addresses {
             .configured
             .iter()
             .filter(|(host, _)| !remembered.contains_key(host));
-        let all = remembered
+        let hosts = remembered
             .iter()
             .chain(configured)
             .filter(|(host, _)| **host != self.this_host);
-        all.map(|(host, address)| (*host, *address)).collect()
+        hosts.map(|(host, address)| (*host, *address)).collect()
     }
 }
 

@@ -126,7 +126,7 @@ impl transport::Inbox for Inbox {
         Box::pin(async move {
             loop {
                 // Register for the notification before checking for space, so that none is missed.
-                let room = self.0.room.notified();
+                let space_freed = self.0.room.notified();
                 {
                     let queue = self.0.lock();
                     if queue.is_closed {
@@ -136,27 +136,32 @@ impl transport::Inbox for Inbox {
                         return self.0.put(queue, Message::Peer(event));
                     }
                 }
-                room.await;
+                space_freed.await;
             }
         })
     }
 }
 
 impl Receiver {
-    /// Waits for a message, a wake-up or the timeout. Returns at most `most` messages.
-    pub(crate) fn take(&self, within: Duration, commands: Commands, most: usize) -> Vec<Message> {
+    /// Waits for a message, a wake-up or the timeout. Returns at most `max_messages` messages.
+    pub(crate) fn take(
+        &self,
+        timeout: Duration,
+        commands: Commands,
+        max_messages: usize,
+    ) -> Vec<Message> {
         let mut queue = self.0.lock();
-        if queue.messages.is_empty() && !queue.is_woken && !within.is_zero() {
+        if queue.messages.is_empty() && !queue.is_woken && !timeout.is_zero() {
             queue.is_awaited = true;
             queue.commands = commands;
-            let asleep = |queue: &mut Queue| queue.is_awaited;
-            let woken = self.0.filled.wait_timeout_while(queue, within, asleep);
+            let is_asleep = |queue: &mut Queue| queue.is_awaited;
+            let woken = self.0.filled.wait_timeout_while(queue, timeout, is_asleep);
             queue = woken.unwrap_or_else(PoisonError::into_inner).0;
             queue.is_awaited = false;
         }
         queue.is_woken = false;
         let was_full = queue.messages.len() >= CAPACITY;
-        let count = most.min(queue.messages.len());
+        let count = max_messages.min(queue.messages.len());
         let taken = queue.messages.drain(..count).collect();
         drop(queue);
         if was_full {
@@ -180,18 +185,18 @@ impl Shared {
     }
 
     fn put(&self, mut queue: MutexGuard<'_, Queue>, message: Message) {
-        let waits = queue.commands == Commands::Wait
+        let skips_wakeup = queue.commands == Commands::Wait
             && matches!(message, Message::Input(Input::Submit { .. }));
         queue.messages.push_back(message);
-        if !waits {
+        if !skips_wakeup {
             self.wake_receiver(queue);
         }
     }
 
     fn wake_receiver(&self, mut queue: MutexGuard<'_, Queue>) {
-        let sleeps = std::mem::take(&mut queue.is_awaited);
+        let was_asleep = std::mem::take(&mut queue.is_awaited);
         drop(queue);
-        if sleeps {
+        if was_asleep {
             self.filled.notify_one();
         }
     }
@@ -248,8 +253,8 @@ mod tests {
         assert!(peer.as_mut().now_or_never().is_none());
         assert_eq!(receiver.take(Duration::MAX, Commands::Wake, 1).len(), 1);
         assert!(peer.now_or_never().is_some());
-        let held = receiver.take(Duration::MAX, Commands::Wake, CAPACITY);
-        assert!(matches!(held.last(), Some(Message::Peer(_))));
+        let messages = receiver.take(Duration::MAX, Commands::Wake, CAPACITY);
+        assert!(matches!(messages.last(), Some(Message::Peer(_))));
     }
 
     #[test]

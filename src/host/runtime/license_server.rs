@@ -33,7 +33,7 @@ impl LicenseServer {
             self.url.as_deref().ok_or(LicenseFetchError::NoServer)?,
             &key,
         );
-        let wanted = Wanted {
+        let request = Wanted {
             url: &url,
             max_bytes: MAX_FILE_BYTES,
             within: WITHIN,
@@ -42,7 +42,7 @@ impl LicenseServer {
         match self
             .fetcher
             .with_hosts(host.hosts_addresses())
-            .fetch(wanted)
+            .fetch(request)
             .await
         {
             Ok(Fetched::File { bytes, version: _ }) => Ok(bytes),
@@ -63,12 +63,12 @@ fn explained(error: &FetchError, key: &str) -> String {
         error.reason,
         Reason::Name(_) | Reason::Connect { .. } | Reason::Http(_) | Reason::Late(_)
     );
-    let what = if is_silent {
+    let verdict = if is_silent {
         "does not answer"
     } else {
         "cannot be used"
     };
-    format!("the licence server {what}: {error}")
+    format!("the licence server {verdict}: {error}")
 }
 
 fn file_url(url: &str, key: &str) -> String {

@@ -101,7 +101,7 @@ impl Machine {
                 .iter()
                 .any(|range| (range.first..=range.last).contains(&port))
         };
-        for (protocol, shown) in [
+        for (protocol, listener_protocol) in [
             (Protocol::Udp, ListenerProtocol::Udp),
             (Protocol::Tcp, ListenerProtocol::Tcp),
         ] {
@@ -110,7 +110,7 @@ impl Machine {
             sockets.extend(
                 listening
                     .take(MAX_LISTENERS)
-                    .map(|socket| (socket.inode, (socket.local.port(), shown))),
+                    .map(|socket| (socket.inode, (socket.local.port(), listener_protocol))),
             );
         }
         MachineView {
@@ -173,7 +173,7 @@ pub(crate) fn survey() -> anyhow::Result<()> {
 
 /// The programs that have these sockets open. Without privileges the kernel shows only those of the
 /// same user.
-fn programs(mut wanted: BTreeSet<u64>) -> BTreeMap<u64, String> {
+fn programs(mut inodes: BTreeSet<u64>) -> BTreeMap<u64, String> {
     let mut programs = BTreeMap::new();
     let entries = |path: &Path| {
         fs::read_dir(path)
@@ -188,11 +188,11 @@ fn programs(mut wanted: BTreeSet<u64>) -> BTreeMap<u64, String> {
             .collect::<Vec<_>>()
     });
     for (process, file) in open_files.take(MAX_OPEN_FILES) {
-        if wanted.is_empty() {
+        if inodes.is_empty() {
             break;
         }
         let target = fs::read_link(file).unwrap_or_default();
-        let Some(inode) = socket_inode(&target).filter(|inode| wanted.remove(inode)) else {
+        let Some(inode) = socket_inode(&target).filter(|inode| inodes.remove(inode)) else {
             continue;
         };
         if let Ok(name) = fs::read_to_string(process.join("comm")) {

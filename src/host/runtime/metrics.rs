@@ -123,16 +123,23 @@ fn snapshot(rule: Rule, counted: Option<&(u64, Duration)>, now: Now) -> RuleCoun
 /// Sums the tables of all sensors by name.
 fn sum_by_name(sensors: impl Iterator<Item = Tables>) -> Vec<TableCounters> {
     let mut sums: BTreeMap<String, (usize, usize)> = BTreeMap::new();
-    for (name, Fill { held, capacity }) in sensors.flatten() {
-        let (all_held, all_capacity) = sums.entry(name).or_default();
-        *all_held = all_held.saturating_add(held);
-        *all_capacity = all_capacity.saturating_add(capacity);
+    for (
+        name,
+        Fill {
+            held: used,
+            capacity,
+        },
+    ) in sensors.flatten()
+    {
+        let (total_used, total_capacity) = sums.entry(name).or_default();
+        *total_used = total_used.saturating_add(used);
+        *total_capacity = total_capacity.saturating_add(capacity);
     }
     let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
     let sums = sums.into_iter();
-    sums.map(|(name, (held, capacity))| TableCounters {
+    sums.map(|(name, (used, capacity))| TableCounters {
         name,
-        held: count(held),
+        held: count(used),
         capacity: count(capacity),
     })
     .collect()
@@ -160,14 +167,14 @@ impl Delays {
     /// The upper bound of the bucket that contains a percentile. Longer delays count as the last
     /// bound.
     fn percentile(&self, percent: u64) -> Option<Duration> {
-        let all: u64 = self.counts.iter().sum();
-        let wanted = all.saturating_mul(percent).div_ceil(100);
-        let mut upto = 0_u64;
+        let total: u64 = self.counts.iter().sum();
+        let rank = total.saturating_mul(percent).div_ceil(100);
+        let mut cumulative = 0_u64;
         let is_reached = |count: &u64| {
-            upto = upto.saturating_add(*count);
-            wanted <= upto
+            cumulative = cumulative.saturating_add(*count);
+            rank <= cumulative
         };
-        if all == 0 {
+        if total == 0 {
             return None;
         }
         let index = self.counts.iter().position(is_reached)?;

@@ -18,15 +18,15 @@ impl PrioritySpawner {
     pub(crate) fn across<T>(
         confine: impl FnOnce() -> anyhow::Result<T>,
     ) -> anyhow::Result<(Self, T)> {
-        let before = getpriority_process(None)?;
+        let original_priority = getpriority_process(None)?;
         system::raise_priority();
         let confined = confine()?;
-        let (starts, wanted) = sync_channel::<Box<dyn FnOnce() + Send>>(1);
+        let (job_sender, jobs) = sync_channel::<Box<dyn FnOnce() + Send>>(1);
         Builder::new()
             .name("urgent".to_owned())
-            .spawn(move || wanted.iter().for_each(|start| start()))?;
-        setpriority_process(None, before)?;
-        Ok((Self(starts), confined))
+            .spawn(move || jobs.iter().for_each(|start| start()))?;
+        setpriority_process(None, original_priority)?;
+        Ok((Self(job_sender), confined))
     }
 
     pub(crate) fn spawn(

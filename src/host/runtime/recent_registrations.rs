@@ -23,24 +23,25 @@ pub(crate) struct RecentRegistrations(Arc<Mutex<BTreeMap<IpAddr, Timestamp>>>);
 impl RecentRegistrations {
     /// Adds addresses, or extends their expiry.
     pub(crate) fn note(&self, sources: &[IpAddr], now: Timestamp) {
-        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut expiries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for source in sources {
-            if held.len() < MAX_SOURCES || held.contains_key(source) {
-                held.insert(*source, now.after(LASTS));
+            if expiries.len() < MAX_SOURCES || expiries.contains_key(source) {
+                expiries.insert(*source, now.after(LASTS));
             }
         }
     }
 
     /// Whether this address has registered recently.
     pub(crate) fn has(&self, source: IpAddr, now: Timestamp) -> bool {
-        let held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        held.get(&source).is_some_and(|until| now < *until)
+        let expiries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        expiries.get(&source).is_some_and(|until| now < *until)
     }
 
     /// All addresses, each with its expiry.
     pub(crate) fn all(&self, now: Timestamp) -> Vec<(IpAddr, Timestamp)> {
-        let held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        held.iter()
+        let expiries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        expiries
+            .iter()
             .filter(|(_, until)| now < **until)
             .map(|(source, until)| (*source, *until))
             .collect()
@@ -49,9 +50,9 @@ impl RecentRegistrations {
     /// The number of addresses in each country.
     pub(crate) fn by_country(&self, geo: &Geo, now: Timestamp) -> BTreeMap<Country, u32> {
         let sources: Vec<IpAddr> = {
-            let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            held.retain(|_, until| now < *until);
-            held.keys().copied().collect()
+            let mut expiries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            expiries.retain(|_, until| now < *until);
+            expiries.keys().copied().collect()
         };
         let mut counts: BTreeMap<Country, u32> = BTreeMap::new();
         for country in sources

@@ -41,14 +41,14 @@ impl<'a> Reloader<'a> {
     pub(crate) fn reload(&self, host: &Host) {
         actuators::resolver::expire();
         let transport = self.reload_certificate(host);
-        let configured = self.reload_configuration(host, transport.as_ref().ok());
+        let config_result = self.reload_configuration(host, transport.as_ref().ok());
         if let Err(error) = &transport {
             tracing::error!(
                 error = format!("{error:#}"),
                 "the console keeps its certificate and names"
             );
         }
-        match configured {
+        match config_result {
             Err(error) => tracing::error!(
                 error = format!("{error:#}"),
                 "the host keeps its configuration"
@@ -70,11 +70,11 @@ impl<'a> Reloader<'a> {
             },
         ) = (&self.started.console.security, &transport)
         {
-            let set = host
+            let result = host
                 .http_server
                 .certificate_setter()
                 .set(certificates_pem, key_pem);
-            set.context("use console.certificate with console.key")?;
+            result.context("use console.certificate with console.key")?;
         }
         Ok(transport)
     }

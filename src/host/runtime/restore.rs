@@ -63,7 +63,7 @@ impl RestoredHost {
         let start = data.count_start().context("count this start")?;
         let (spool, spooled) =
             open_spool(config, identity, start, clocks).context("open the spool")?;
-        let known = config.cluster.hosts.iter().map(|(id, host)| KnownHost {
+        let known_hosts = config.cluster.hosts.iter().map(|(id, host)| KnownHost {
             host: *id,
             name: host.name.clone(),
             addresses: host.addresses().collect(),
@@ -79,7 +79,7 @@ impl RestoredHost {
             incarnation,
             spooled,
             start,
-            hosts: known.collect(),
+            hosts: known_hosts.collect(),
         };
         let mut node = compose(config, node_identity, restored, &wal.reader(), clocks)?;
         let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
@@ -131,11 +131,11 @@ fn open_log(
         config.cluster.first_members(),
         &mut repair_sources,
     )?;
-    let place = (&StdDisk, config.data.as_path());
+    let location = (&StdDisk, config.data.as_path());
     repair(
-        place,
+        location,
         &opened.0.reader(),
-        first_checked(place, opened.1.hard_state.commit),
+        first_checked(location, opened.1.hard_state.commit),
         &mut repair_sources,
     )?;
     Ok(opened)
@@ -176,11 +176,11 @@ fn open_spool(
         limits: SpaceLimits::default(),
         stamps: stamps(clocks),
     };
-    let (spool, found) = Spool::open(Arc::new(StdDisk), &config.data, setup)?;
-    for damage in &found.damage {
+    let (spool, recovery) = Spool::open(Arc::new(StdDisk), &config.data, setup)?;
+    for damage in &recovery.damage {
         tracing::error!(%damage, "the spool is damaged; skipping the damaged records");
     }
-    Ok((spool, found.last))
+    Ok((spool, recovery.last))
 }
 
 fn compose(
@@ -227,7 +227,7 @@ fn witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
         }
         Err(error) => return Err(error).with_context(|| format!("read {}", path.display())),
     };
-    let wrong = || {
+    let invalid_key_message = || {
         format!(
             "{} is not a key of 32 bytes; remove it, and the next start makes another",
             path.display()
@@ -235,7 +235,7 @@ fn witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
     };
     seed.as_ref()
         .and_then(WitnessKey::from_seed)
-        .with_context(wrong)
+        .with_context(invalid_key_message)
 }
 
 /// Restores the projections from their checkpoint if the log reaches that far, or else from a saved
@@ -248,11 +248,11 @@ fn restore_state(
     clocks: &Clocks,
 ) -> anyhow::Result<(Checkpoints, [LogIndex; 2])> {
     let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
-    let ahead = folded.farthest();
+    let checkpoint_index = folded.farthest();
     let commit = node.consensus().commit;
-    refuse_lost_end(&config.data, ahead, log.last().index)?;
-    if commit < ahead {
-        tracing::warn!(%ahead, %commit, "checkpoints are ahead of the committed log; starting without them");
+    refuse_lost_end(&config.data, checkpoint_index, log.last().index)?;
+    if commit < checkpoint_index {
+        tracing::warn!(ahead = %checkpoint_index, %commit, "checkpoints are ahead of the committed log; starting without them");
         checkpoints = checkpoints.cleared();
         folded = Folded::default();
     }
@@ -260,9 +260,9 @@ fn restore_state(
     let history = history(&config.data, log);
     let fold =
         |folded: &mut Folded, origin| fold_and_save(&history, commit, folded, origin, clocks);
-    let (folded, seen) =
+    let (folded, summary) =
         state::restore(&history, commit, folded, repair_sources, fold).context("fold the log")?;
-    node.restore(folded, seen.open_bytes);
+    node.restore(folded, summary.open_bytes);
     begin(node)?;
     tracing::info!(%commit, "folded the log");
     Ok((checkpoints, saved))
@@ -296,9 +296,9 @@ fn fold_and_save(
     };
     loop {
         let may_stop = || origin == Origin::Log && save_at <= now();
-        let seen = fold::at_start(history, folded, commit, &may_stop, &mut report)?;
-        let Some((chapter, last)) = seen.stopped_at else {
-            return Ok(seen);
+        let summary = fold::at_start(history, folded, commit, &may_stop, &mut report)?;
+        let Some((chapter, last)) = summary.stopped_at else {
+            return Ok(summary);
         };
         let began = now();
         let saved = state::write(
@@ -321,13 +321,13 @@ fn fold_and_save(
 /// Refuses a log that ends before its checkpoint. A checkpoint covers only durable entries, so such
 /// a log has lost its end. A host that continued with it would forget entries that it has
 /// acknowledged.
-fn refuse_lost_end(data: &Path, ahead: LogIndex, last: LogIndex) -> anyhow::Result<()> {
-    if ahead <= last {
+fn refuse_lost_end(data: &Path, checkpoint_index: LogIndex, last: LogIndex) -> anyhow::Result<()> {
+    if checkpoint_index <= last {
         return Ok(());
     }
     let data = data.display();
     bail!(
-        "the log in {data}/wal ends with entry {last}, but this host had applied entry {ahead}, says its checkpoint: the newest \
+        "the log in {data}/wal ends with entry {last}, but this host had applied entry {checkpoint_index}, says its checkpoint: the newest \
          files of the log are missing. Put them back. If they are gone for good, keep a copy of the directory; if there are \
          other hosts, remove this one from the cluster and let it join as a new host, into an empty folder; if there are none, \
          delete {data}/projections.sled, and the host goes on with what is left"

@@ -117,7 +117,7 @@ pub(crate) trait BackgroundTask: Send + 'static {
 /// Runs a task for as long as the process runs.
 pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
     let mut applied = host.state.applied.subscribe();
-    let note = |change: &dyn Fn(&mut BackgroundTaskView)| {
+    let update_status = |change: &dyn Fn(&mut BackgroundTaskView)| {
         let mut background_tasks = host
             .state
             .background_tasks
@@ -132,17 +132,17 @@ pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
     loop {
         applied.mark_unchanged();
         let next = if T::RUNS_ON == RunsOn::LeaderOnly && !host.is_leader() {
-            note(&|view| view.activity = BackgroundTaskActivity::StandsBy);
+            update_status(&|view| view.activity = BackgroundTaskActivity::StandsBy);
             Next::After(LEADER_POLL_INTERVAL)
         } else {
-            note(&|view| view.activity = BackgroundTaskActivity::Runs);
+            update_status(&|view| view.activity = BackgroundTaskActivity::Runs);
             let BackgroundTaskOutcome {
                 next,
                 problem,
                 progress,
             } = task.run_once().await;
             let ended = host.clocks.now().wall;
-            note(&|view| {
+            update_status(&|view| {
                 view.end_run(ended, problem.clone());
                 view.progress.clone_from(&progress);
             });

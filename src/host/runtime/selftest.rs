@@ -146,12 +146,12 @@ impl SelfTest {
                 format!("{host} is no host of the cluster"),
             ));
         };
-        let asked = async {
+        let exchange = async {
             let mut client = self.host.connect(host, address).await?;
             let answer = client.owner(travelling(request)).await?;
             decode_report(&answer).context("its answer does not make sense")
         };
-        asked.await.unwrap_or_else(|error: anyhow::Error| {
+        exchange.await.unwrap_or_else(|error: anyhow::Error| {
             Err(refused(
                 "host_not_reached",
                 format!("host {host} does not answer: {error:#}"),
@@ -171,11 +171,11 @@ impl SelfTest {
             Some(TestRequest::Start) => Ok(encode_report(&self.start()).into()),
             Some(TestRequest::Show) => Ok(encode_report(&Ok(self.show())).into()),
             Some(TestRequest::Ask(question)) => {
-                let heard = self
+                let answers = self
                     .options_sender
                     .ask(from, &question, &self.sip_ports())
                     .await;
-                heard.map(|heard| encode_answers(&heard).into())
+                answers.map(|answers| encode_answers(&answers).into())
             }
         })
     }
@@ -211,7 +211,7 @@ impl SelfTest {
 
     async fn run(self: Arc<Self>, testers: Vec<(HostId, SocketAddr)>) {
         // This guard marks the report as ended even if the task panics.
-        let _ended = Ended(&self);
+        let _running_guard = Ended(&self);
         if let Err(error) = self.test(testers).await {
             let error = format!("{error:#}");
             tracing::warn!(error, "the test of this host's protection failed");
@@ -231,7 +231,7 @@ impl SelfTest {
         let watch =
             tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token))
                 .await?;
-        let mut hands = LiveActions {
+        let mut actions = LiveActions {
             client,
             token,
             watch,
@@ -239,13 +239,13 @@ impl SelfTest {
         };
         let numbered: Vec<_> = (0_u32..)
             .zip(&candidates)
-            .map(|(number, known)| (number, known.system))
+            .map(|(number, chunk)| (number, chunk.system))
             .collect();
-        for (systems, known) in numbered.chunks(MAX_ASKED).zip(candidates.chunks(MAX_ASKED)) {
-            for tested in rounds::test(&mut hands, systems).await? {
-                let is_expected = known
+        for (systems, chunk) in numbered.chunks(MAX_ASKED).zip(candidates.chunks(MAX_ASKED)) {
+            for tested in rounds::test(&mut actions, systems).await? {
+                let is_expected = chunk
                     .iter()
-                    .any(|one| one.system == tested.system && one.is_expected);
+                    .any(|candidate| candidate.system == tested.system && candidate.is_expected);
                 if is_expected || tested.outcome != Some(TestOutcome::Unanswered) {
                     self.record(tester, tested).await;
                 }
@@ -259,14 +259,14 @@ impl SelfTest {
         &self,
         testers: Vec<(HostId, SocketAddr)>,
     ) -> anyhow::Result<(HostId, BulkClient)> {
-        let mut failed = anyhow::anyhow!("no other host can ask");
+        let mut last_error = anyhow::anyhow!("no other host can ask");
         for (tester, address) in testers {
             match self.host.connect(tester, address).await {
                 Ok(client) => return Ok((tester, client)),
-                Err(error) => failed = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(failed)
+        Err(last_error)
     }
 
     /// Records a system's result in the log and in the report.
@@ -377,16 +377,16 @@ fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> 
             .iter()
             .any(|range| (range.first..=range.last).contains(port))
     };
-    let others: BTreeSet<u16> = candidates
+    let other_ports: BTreeSet<u16> = candidates
         .iter()
-        .map(|known| known.system.port())
+        .map(|candidate| candidate.system.port())
         .filter(|port| !is_sip(port))
         .collect();
-    let others = others.into_iter().map(|port| PortRange {
+    let other_ports = other_ports.into_iter().map(|port| PortRange {
         first: port,
         last: port,
     });
-    sip_ports.iter().copied().chain(others).collect()
+    sip_ports.iter().copied().chain(other_ports).collect()
 }
 
 fn refused(code: &str, detail: impl Into<RefusalText>) -> Refusal {
@@ -426,24 +426,24 @@ impl TestActions for LiveActions {
     async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
         if !self.watch.is_open() {
             // Without a capture only the tester knows its source address.
-            let told = answered
+            let reported_sources = answered
                 .iter()
-                .filter_map(|heard| Some((heard.number, heard.source?)));
-            return told
+                .filter_map(|answer| Some((answer.number, answer.source?)));
+            return reported_sources
                 .map(|(number, source)| (number, [source].into()))
                 .collect();
         }
         let until = Instant::now() + SEEN_WITHIN;
-        let mut every = tokio::time::interval(POLL_INTERVAL);
+        let mut ticker = tokio::time::interval(POLL_INTERVAL);
         loop {
-            let now = every.tick().await;
+            let now = ticker.tick().await;
             let mut seen = self.watch.seen();
             if until <= now
                 || answered
                     .iter()
-                    .all(|heard| seen.contains_key(&heard.number))
+                    .all(|answer| seen.contains_key(&answer.number))
             {
-                seen.retain(|number, _| answered.iter().any(|heard| heard.number == *number));
+                seen.retain(|number, _| answered.iter().any(|answer| answer.number == *number));
                 return seen;
             }
         }
@@ -460,10 +460,8 @@ impl TestActions for LiveActions {
     }
 }
 
-fn done<E: ToString>(
-    answered: Result<Result<(), E>, tokio::task::JoinError>,
-) -> Result<(), String> {
-    answered
+fn done<E: ToString>(joined: Result<Result<(), E>, tokio::task::JoinError>) -> Result<(), String> {
+    joined
         .map_err(|error| error.to_string())?
         .map_err(|error| error.to_string())
 }

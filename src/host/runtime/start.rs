@@ -568,7 +568,7 @@ impl Startup<'_> {
     }
 
     fn inside_tokio<T>(&self, start: impl FnOnce() -> T) -> T {
-        let _inside = self.tokio.enter();
+        let _runtime_guard = self.tokio.enter();
         start()
     }
 

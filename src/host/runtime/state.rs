@@ -154,12 +154,12 @@ impl SharedState {
 
     /// Hands a ticket's answer to its receiver.
     pub(crate) fn deliver<T>(table: &Expected<T>, ticket: Ticket, value: T) {
-        let waiting = table
+        let sender = table
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .remove(&ticket);
-        if let Some(waiting) = waiting {
-            let _ = waiting.send(value); // The receiver may have timed out.
+        if let Some(sender) = sender {
+            let _ = sender.send(value); // The receiver may have timed out.
         }
     }
 }
@@ -189,10 +189,10 @@ pub(crate) struct LoadedFeed {
 
 /// The feeds that list an address.
 pub(crate) fn naming(feeds: &[LoadedFeed], address: IpAddr) -> Vec<FeedListing> {
-    let naming = feeds
+    let matches = feeds
         .iter()
         .filter_map(|feed| Some((feed, feed.named.naming(address)?)));
-    naming
+    matches
         .map(|(feed, network)| FeedListing {
             feed: feed.name.clone(),
             network,

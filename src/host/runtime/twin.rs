@@ -24,9 +24,9 @@ const FOR_A_COPY: &str =
 /// directory.
 pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
     let data = DataDirectory::open(&config.data);
-    let found = data.text(TWIN)?;
-    if !found.is_empty() {
-        bail!("{}", running_twice(found.trim(), &config.data));
+    let twin_reason = data.text(TWIN)?;
+    if !twin_reason.is_empty() {
+        bail!("{}", running_twice(twin_reason.trim(), &config.data));
     }
     let address = own_address(config);
     let home = data.text(HOME)?.trim().parse::<SocketAddr>().ok();
@@ -63,9 +63,9 @@ pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
     }
 }
 
-fn running_twice(found: &str, data: &Path) -> String {
+fn running_twice(reason: &str, data: &Path) -> String {
     format!(
-        "{found}. {FOR_A_COPY}. If it is the original, stop the copy for good and delete {}",
+        "{reason}. {FOR_A_COPY}. If it is the original, stop the copy for good and delete {}",
         data.join(TWIN).display()
     )
 }

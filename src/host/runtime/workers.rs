@@ -61,8 +61,8 @@ impl Workers {
     /// Starts the launcher, which inherits this process's privileges.
     pub(crate) fn launch(config: &Config) -> anyhow::Result<Arc<Self>> {
         let roles = WorkerRole::all_of(config);
-        let (requests, theirs) = UnixStream::pair()?;
-        let mut command = worker::command(theirs.into());
+        let (requests, launcher_socket) = UnixStream::pair()?;
+        let mut command = worker::command(launcher_socket.into());
         command
             .arg(launcher::NAME)
             .args(roles.iter().map(WorkerRole::argument));
@@ -91,16 +91,16 @@ impl Workers {
         let number = role
             .number_among(&self.roles)
             .context("the launcher lacks this job")?;
-        let (ours, theirs) = UnixStream::pair()?;
+        let (host_socket, worker_socket) = UnixStream::pair()?;
         channel::send_file(
             &lock(&self.requests),
             u16::try_from(number)?,
-            Some(theirs.as_fd()),
+            Some(worker_socket.as_fd()),
         )
         .context("ask the launcher")?;
-        drop(OwnedFd::from(theirs));
-        let mut commands = Sender::new(ours.try_clone()?);
-        let mut reports = Receiver::of_worker(ours);
+        drop(OwnedFd::from(worker_socket));
+        let mut commands = Sender::new(host_socket.try_clone()?);
+        let mut reports = Receiver::of_worker(host_socket);
         let sent = commands
             .send_file(file)
             .and_then(|()| commands.send(settings));

@@ -87,9 +87,9 @@ fn chapter<D: Disk>(
     may_wait: impl Fn(&Seal) -> bool,
 ) -> Result<Seal, FetchError> {
     let (disk, data) = place;
-    let here = chapter::next_seal(disk, data, before)?;
+    let local_seal = chapter::next_seal(disk, data, before)?;
     let number = ChapterNumber::new(before.map_or(0, |before| before.chapter.get()) + 1);
-    let seal = match here.filter(|seal| seal.hash() == hash) {
+    let seal = match local_seal.filter(|seal| seal.hash() == hash) {
         Some(seal) if may_wait(&seal) || !chapter::is_awaited(disk, data, number)? => {
             return Ok(seal);
         }
@@ -100,8 +100,8 @@ fn chapter<D: Disk>(
         chapter::await_files(disk, data, &seal)?;
         return Ok(seal);
     }
-    for each in Part::ALL {
-        part(disk, data, repair_source, &seal, each)?;
+    for file in Part::ALL {
+        part(disk, data, repair_source, &seal, file)?;
     }
     chapter::install(disk, data, &seal, before)?;
     Ok(seal)
@@ -113,8 +113,8 @@ pub fn seal(
     chapter: ChapterNumber,
     hash: Hash,
 ) -> Result<Seal, FetchError> {
-    let asked = repair_source.file(chapter, chapter::SEAL, 0);
-    let bytes = asked
+    let answer = repair_source.file(chapter, chapter::SEAL, 0);
+    let bytes = answer
         .map_err(|source| FetchError::Ask { chapter, source })?
         .data;
     let seal = Seal::decode(&bytes).map_err(|source| FetchError::Seal { chapter, source })?;
@@ -151,7 +151,7 @@ pub fn part<D: Disk>(
             {
                 return Ok(chapter::unstage(disk, data, chapter, part)?);
             }
-            asked => asked.map_err(|source| FetchError::Ask { chapter, source })?,
+            answer => answer.map_err(|source| FetchError::Ask { chapter, source })?,
         };
         if raw + raw / 64 + MORE_THAN_RAW < length {
             return Err(FetchError::TooLarge { chapter, file });
@@ -198,7 +198,7 @@ pub fn file_part<D: Disk>(
     let state = [false, true]
         .map(|is_past| Name { chapter, is_past })
         .into_iter()
-        .find(|other_name| other_name.extension() == name);
+        .find(|candidate| candidate.extension() == name);
     let file = chapter::file_names()
         .find(|known| *known == name)
         .map(|name| chapter::directory_of(data, chapter).join(name));

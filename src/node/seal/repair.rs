@@ -167,15 +167,15 @@ fn mend_all<D: Disk>(
         }
     }
     let mut damaged = Vec::new();
-    let befores = std::iter::once(None).chain(seals.iter().map(Some));
-    for (seal, before) in seals.iter().zip(befores) {
+    let predecessors = std::iter::once(None).chain(seals.iter().map(Some));
+    for (seal, before) in seals.iter().zip(predecessors) {
         if only.is_none_or(|only| only.binary_search(&seal.chapter).is_ok())
             && let Some(damage) = chapter::damage(disk, data, seal)?
         {
-            let is_noted = concerns_checksum_list(&damage.why)
+            let is_list_rebuilt = concerns_checksum_list(&damage.why)
                 && chapter::rebuild_sidecar(disk, data, seal, before)?;
-            mended.has_changed |= is_noted;
-            if !is_noted {
+            mended.has_changed |= is_list_rebuilt;
+            if !is_list_rebuilt {
                 damaged.push((seal, before, damage));
             }
         }
@@ -340,8 +340,8 @@ impl<D: Disk> Repair<'_, D> {
         repair_source: &mut dyn RepairSource,
         chapter: ChapterNumber,
     ) -> anyhow::Result<Hash> {
-        let named = self.named()?;
-        let newest = named
+        let logged_seals = self.named()?;
+        let newest = logged_seals
             .keys()
             .next_back()
             .copied()
@@ -349,13 +349,13 @@ impl<D: Disk> Repair<'_, D> {
             .max(next(chapter));
         let mut at = chapter;
         let mut hash = loop {
-            if let Some(hash) = named.get(&at) {
+            if let Some(hash) = logged_seals.get(&at) {
                 break *hash;
             }
             // The chapter's own seal is damaged, so it is not read from the disk.
-            let here =
+            let local_seal =
                 (chapter < at).then(|| chapter::seal(self.disk, self.data, at).unwrap_or_default());
-            if let Some(seal) = here.flatten() {
+            if let Some(seal) = local_seal.flatten() {
                 at = previous(at);
                 break seal.previous;
             }
@@ -373,10 +373,10 @@ impl<D: Disk> Repair<'_, D> {
 
     /// The seals that the log names.
     fn named(&mut self) -> anyhow::Result<BTreeMap<ChapterNumber, Hash>> {
-        if let Some(named) = &self.named {
-            return Ok(named.clone());
+        if let Some(logged_seals) = &self.named {
+            return Ok(logged_seals.clone());
         }
-        let mut named = BTreeMap::new();
+        let mut logged_seals = BTreeMap::new();
         for entry in self
             .log
             .iter(self.log.first_index(), self.log.last().index.next())
@@ -384,12 +384,12 @@ impl<D: Disk> Repair<'_, D> {
             let envelope = verify::decode(&entry?)?;
             for recorded in envelope.into_iter().flat_map(|envelope| envelope.events) {
                 if let Event::Chapter(ChapterEvent::Sealed(sealed)) = recorded.event {
-                    named.insert(sealed.chapter, sealed.seal);
+                    logged_seals.insert(sealed.chapter, sealed.seal);
                 }
             }
         }
-        self.named = Some(named.clone());
-        Ok(named)
+        self.named = Some(logged_seals.clone());
+        Ok(logged_seals)
     }
 }
 

@@ -36,15 +36,17 @@ pub fn restore<D: Disk, T>(
     repair_sources: &mut dyn RepairSources,
     mut fold: impl FnMut(&mut Folded, Origin) -> anyhow::Result<T>,
 ) -> anyhow::Result<(Folded, T)> {
-    let mut from =
-        |mut folded: Folded, origin| fold(&mut folded, origin).map(|seen| (folded, seen));
+    let mut fold_from =
+        |mut folded: Folded, origin| fold(&mut folded, origin).map(|summary| (folded, summary));
     let newest_local = || ahead_of(history, &Folded::default(), commit, &[]).unwrap_or_default();
-    let first = match ahead_of(history, &checkpoint, commit, &[]) {
-        Some(saved) => from(saved, Origin::Log),
-        None if checkpoint.farthest() == LogIndex::default() => from(checkpoint, Origin::Log),
-        None => from(checkpoint, Origin::Checkpoint),
+    let first_attempt = match ahead_of(history, &checkpoint, commit, &[]) {
+        Some(saved) => fold_from(saved, Origin::Log),
+        None if checkpoint.farthest() == LogIndex::default() => fold_from(checkpoint, Origin::Log),
+        None => fold_from(checkpoint, Origin::Checkpoint),
     };
-    let Err(error) = first else { return first };
+    let Err(error) = first_attempt else {
+        return first_attempt;
+    };
     if matches!(error.downcast_ref(), Some(HaltReason::Undecodable { .. })) {
         return Err(error);
     }
@@ -53,7 +55,7 @@ pub fn restore<D: Disk, T>(
         "asking the other hosts for a saved state"
     );
     fetch::state_of_a_voter(history, repair_sources, commit);
-    if let Ok(restored) = from(newest_local(), Origin::Log) {
+    if let Ok(restored) = fold_from(newest_local(), Origin::Log) {
         return Ok(restored);
     }
     repair(
@@ -62,9 +64,9 @@ pub fn restore<D: Disk, T>(
         ChapterNumber::default(),
         repair_sources,
     )?;
-    let whole = from(newest_local(), Origin::Log);
-    if whole.as_ref().err().and_then(expired_at).is_none() {
-        return whole;
+    let after_repair = fold_from(newest_local(), Origin::Log);
+    if after_repair.as_ref().err().and_then(expired_at).is_none() {
+        return after_repair;
     }
     let is_alone = fetch::voters(history).len() <= 1;
     let past = if is_alone {
@@ -73,7 +75,7 @@ pub fn restore<D: Disk, T>(
         None
     };
     let Some((header, past)) = past else {
-        return whole.context(
+        return after_repair.context(
             "no saved state behind that entry is sound, here or on a host that answers: start again when the \
              others can be reached, or keep a copy of the directory, remove this host from the cluster and let \
              it join as a new host. If no host can start, `palisade recover --force-new-cluster` lets one go on \
@@ -81,7 +83,7 @@ pub fn restore<D: Disk, T>(
         );
     };
     go_on_from(history, &header, &past)?;
-    from(past, Origin::Log)
+    fold_from(past, Origin::Log)
 }
 
 /// The last resort of a host whose newer states are lost, and that has no other voter to ask.

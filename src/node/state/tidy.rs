@@ -38,7 +38,7 @@ pub fn tidy<D: Disk>(
     );
     let spare = older.iter().rfind(|name| !name.is_past).copied();
     for name in older {
-        let due = |header: &Header| {
+        let needs_rewrite = |header: &Header| {
             name.is_past && rewrite == Rewrite::All && header.erased < forgotten.upto()
         };
         let tidied = Header::read(disk, data, name)
@@ -48,7 +48,7 @@ pub fn tidy<D: Disk>(
                 let may_lack = forgotten.covers_old_events || Feature::Expiry.is_in(header.level);
                 if may_lack && header.last < forgotten.upto() {
                     Ok(state::remove(disk, data, name)?)
-                } else if due(&header) || !(name.is_past || Some(name) == spare) {
+                } else if needs_rewrite(&header) || !(name.is_past || Some(name) == spare) {
                     make_past(history, name, forgotten)
                 } else {
                     Ok(())
@@ -112,10 +112,10 @@ fn surplus<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
             .iter()
             .zip(kept.iter().skip(2))
             .map(|(before, after)| after.0.get() - before.0.get());
-        let Some((_, place)) = gaps.zip(1..).min() else {
+        let Some((_, index)) = gaps.zip(1..).min() else {
             break;
         };
-        removed.push(kept.remove(place).2);
+        removed.push(kept.remove(index).2);
     }
     removed
 }
@@ -130,7 +130,7 @@ mod tests {
         for number in 1..=2_000 {
             kept.push((LogIndex::new(number), 16 << 20, number));
             let removed = surplus(kept.clone());
-            kept.retain(|(_, _, other_kept)| !removed.contains(other_kept));
+            kept.retain(|(_, _, number)| !removed.contains(number));
         }
         let longest = kept.windows(2).map(|pair| pair[1].2 - pair[0].2).max();
         assert_eq!((kept.len(), kept[0].2, kept[63].2), (64, 1, 2_000));

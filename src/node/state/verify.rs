@@ -25,7 +25,7 @@ pub struct Verified {
 pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result<Verified> {
     let (disk, data) = history.place();
     let mut verified = Verified::default();
-    let mut whole = Vec::new();
+    let mut whole_headers = Vec::new();
     let mut folded = Folded::default();
     let mut is_whole = true;
     for name in state::list(disk, data)? {
@@ -43,13 +43,13 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
                 }
             };
         verified.states += 1;
-        let mut see = |envelope: &Envelope| {
+        let mut note_erased_events = |envelope: &Envelope| {
             is_whole &= !envelope
                 .events
                 .iter()
                 .any(|recorded| matches!(recorded.event, Event::Erased(_)));
         };
-        match fold(history, &mut folded, header.last, &mut see) {
+        match fold(history, &mut folded, header.last, &mut note_erased_events) {
             Ok(()) if is_same(folded, &saved, is_whole && has_all(&header)) => verified.folded += 1,
             Ok(()) => verified
                 .problems
@@ -61,7 +61,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
         }
         folded = saved;
         is_whole = has_all(&header);
-        whole.extend(Some(header).filter(|header| !header.name.is_past));
+        whole_headers.extend(Some(header).filter(|header| !header.name.is_past));
     }
     if verified.states != 0
         && let Err(error) = fold(history, &mut folded, commit, &mut |_| {})
@@ -72,7 +72,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
     }
     for Header {
         name, form, hash, ..
-    } in whole
+    } in whole_headers
     {
         if folded
             .model
@@ -96,8 +96,7 @@ fn has_all(header: &Header) -> bool {
 }
 
 fn is_same(folded: Folded, saved: &Folded, with_attacks: bool) -> bool {
-    let hash =
-        |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
+    let hash = |state: &Folded| projections::state_hash(&state.model, &state.views);
     if with_attacks {
         hash(&folded) == hash(saved)
     } else {

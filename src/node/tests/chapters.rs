@@ -96,11 +96,11 @@ fn what_a_snapshot_brought_is_folded_a_piece_a_iteration() {
         let mut outputs = Vec::new();
         node.handle_all([Input::Plan], at(Duration::ZERO), &mut outputs);
         assert!(before < node.applied(), "every turn folds");
-        let tells = outputs
+        let reports_members = outputs
             .iter()
             .any(|output| matches!(output, Output::Members(_)));
         assert_eq!(
-            tells,
+            reports_members,
             node.applied() == at_end.index,
             "who once were members is told to nobody"
         );
@@ -126,13 +126,13 @@ fn rolled_up(host: &Host) -> Option<bool> {
 /// Handles an input and the writer's answers to it, and returns the outputs that remain.
 fn iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
     let mut inputs = std::collections::VecDeque::from([input]);
-    let mut done = Vec::new();
+    let mut remaining = Vec::new();
     while let Some(input) = inputs.pop_front() {
         let mut outputs = Vec::new();
         host.node.handle_all([input], at(now), &mut outputs);
         for output in outputs {
             let Output::Persist(request) = output else {
-                done.push(output);
+                remaining.push(output);
                 continue;
             };
             host.hard_state = request.hard_state.unwrap_or(host.hard_state);
@@ -142,14 +142,14 @@ fn iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
             });
         }
     }
-    done
+    remaining
 }
 
 /// A single host whose log has sealed a chapter in 1970.
 fn host_with_an_old_chapter() -> Host {
     let seal = seal_of_one_entry();
-    let named = seal.hash();
-    let mut host = host_with_a_chapter(seal, named);
+    let logged_hash = seal.hash();
+    let mut host = host_with_a_chapter(seal, logged_hash);
     host.node.start(&mut Vec::new());
     host
 }

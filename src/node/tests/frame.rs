@@ -57,10 +57,10 @@ fn a_state_that_is_not_the_fold_of_the_log_is_given_back_and_a_leader_decides_by
         "the wrong state is served"
     );
 
-    let (_, found) = cluster.hand_over(ONE, Folded::default());
+    let (_, replaced) = cluster.hand_over(ONE, Folded::default());
     let [decisions, views] = cluster.progress(ONE);
-    assert_ne!(found.progress()[0].state_hash, decisions.state_hash);
-    assert_eq!(found.progress()[1], views);
+    assert_ne!(replaced.progress()[0].state_hash, decisions.state_hash);
+    assert_eq!(replaced.progress()[1], views);
     let Outcome::Committed { .. } = cluster.submit(ONE, id(3), block("192.0.2.3")) else {
         panic!("one host is a majority")
     };

@@ -200,7 +200,7 @@ fn danger_message(danger: Danger) -> proto::Alert {
 /// terminals and logs, so it is truncated and cleared of control characters.
 fn danger(message: proto::Alert) -> Option<Danger> {
     const LONGEST: usize = 1_000;
-    let plain = |text: &str| {
+    let sanitise = |text: &str| {
         text.chars()
             .filter(|character| !character.is_control())
             .take(LONGEST)
@@ -216,8 +216,8 @@ fn danger(message: proto::Alert) -> Option<Danger> {
     Some(Danger {
         host,
         kind,
-        trouble: plain(trouble),
-        remedy: plain(&message.remedy),
+        trouble: sanitise(trouble),
+        remedy: sanitise(&message.remedy),
     })
 }
 

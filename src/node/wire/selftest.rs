@@ -100,24 +100,24 @@ impl TestRequest {
     }
 }
 
-pub fn encode_answers(heard: &[SystemAnswer]) -> Vec<u8> {
+pub fn encode_answers(answers: &[SystemAnswer]) -> Vec<u8> {
     let mut message = proto::SystemsAsked::new();
     for SystemAnswer {
         number,
         has_answered,
         source,
         refusal,
-    } in heard
+    } in answers
     {
-        let mut asked = proto::AskedSystem::new();
-        asked.set_number(*number);
-        asked.set_has_answered(*has_answered);
-        asked.set_refusal(refusal.clone());
+        let mut entry = proto::AskedSystem::new();
+        entry.set_number(*number);
+        entry.set_has_answered(*has_answered);
+        entry.set_refusal(refusal.clone());
         if let Some(source) = source {
-            asked.set_address(address_bytes(source.ip()));
-            asked.set_port(u32::from(source.port()));
+            entry.set_address(address_bytes(source.ip()));
+            entry.set_port(u32::from(source.port()));
         }
-        message.systems.push(asked);
+        message.systems.push(entry);
     }
     bytes_of(&message)
 }
@@ -125,13 +125,13 @@ pub fn encode_answers(heard: &[SystemAnswer]) -> Vec<u8> {
 /// `None` if the bytes are not a valid message.
 pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
     let message = proto::SystemsAsked::parse_from_bytes(bytes).ok()?;
-    let heard = |asked: &proto::AskedSystem| SystemAnswer {
-        number: asked.number,
-        has_answered: asked.has_answered,
-        source: socket(&asked.address, asked.port),
-        refusal: asked.refusal.clone(),
+    let to_answer = |entry: &proto::AskedSystem| SystemAnswer {
+        number: entry.number,
+        has_answered: entry.has_answered,
+        source: socket(&entry.address, entry.port),
+        refusal: entry.refusal.clone(),
     };
-    (message.systems.len() <= MAX_ASKED).then(|| message.systems.iter().map(heard).collect())
+    (message.systems.len() <= MAX_ASKED).then(|| message.systems.iter().map(to_answer).collect())
 }
 
 /// Encodes the progress of a host's self-test, or why none was started.

@@ -109,30 +109,30 @@ pub fn links() -> io::Result<Vec<Link>> {
     let request = request(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
     query_kernel(RTM_GETLINK, NLM_F_DUMP, &request, |body| {
         let attributes = body.get(LINK_BYTES..)?;
-        let of_link = |wanted| attribute(attributes, wanted);
+        let link_attribute = |kind| attribute(attributes, kind);
         let info = attribute(attributes, IFLA_LINKINFO);
-        let of_kind = |wanted| attribute(info?, wanted);
-        let of_bridge = |wanted| attribute(of_kind(IFLA_INFO_DATA)?, wanted);
+        let info_attribute = |kind| attribute(info?, kind);
+        let bridge_attribute = |kind| attribute(info_attribute(IFLA_INFO_DATA)?, kind);
         let families = Attributes::of(attributes).inside(IFLA_AF_SPEC);
         let forwarding =
             FAMILY_SETTINGS.map(|(family, settings)| families.inside(family).native(settings));
         Some(Link {
             number: read_u32(body.get(4..))?,
-            name: read_string(of_link(IFLA_IFNAME)),
-            kind: read_string(of_kind(IFLA_INFO_KIND)),
-            alias: read_string(of_link(IFLA_IFALIAS)),
-            mac: of_link(IFLA_ADDRESS)
+            name: read_string(link_attribute(IFLA_IFNAME)),
+            kind: read_string(info_attribute(IFLA_INFO_KIND)),
+            alias: read_string(link_attribute(IFLA_IFALIAS)),
+            mac: link_attribute(IFLA_ADDRESS)
                 .and_then(|bytes| bytes.try_into().ok())
                 .map(Mac),
-            mtu: read_u32(of_link(IFLA_MTU))?,
-            group: read_u32(of_link(IFLA_GROUP)).unwrap_or_default(),
+            mtu: read_u32(link_attribute(IFLA_MTU))?,
+            group: read_u32(link_attribute(IFLA_GROUP)).unwrap_or_default(),
             is_up: read_u32(body.get(8..))? & IFF_UP != 0,
             has_carrier: read_u32(body.get(8..))? & IFF_LOWER_UP != 0,
-            master: read_u32(of_link(IFLA_MASTER)),
-            parent: read_u32(of_link(IFLA_LINK)),
-            forward_delay: read_u32(of_bridge(IFLA_BR_FORWARD_DELAY)),
-            filters_vlans: matches!(of_bridge(IFLA_BR_VLAN_FILTERING), Some([1])),
-            peer_namespace: read_u32(of_link(IFLA_LINK_NETNSID)),
+            master: read_u32(link_attribute(IFLA_MASTER)),
+            parent: read_u32(link_attribute(IFLA_LINK)),
+            forward_delay: read_u32(bridge_attribute(IFLA_BR_FORWARD_DELAY)),
+            filters_vlans: matches!(bridge_attribute(IFLA_BR_VLAN_FILTERING), Some([1])),
+            peer_namespace: read_u32(link_attribute(IFLA_LINK_NETNSID)),
             hardware: u16::from_ne_bytes(*body.get(2..)?.first_chunk()?),
             forwards: forwarding.into_iter().flatten().any(|setting| setting != 0),
         })
@@ -186,9 +186,9 @@ pub fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
 pub fn destinations(table: u32) -> io::Result<Vec<IpNet>> {
     query_kernel(RTM_GETROUTE, NLM_F_DUMP, &[0; ROUTE_BYTES], |body| {
         let attributes = body.get(ROUTE_BYTES..)?;
-        let is_meant = read_u32(attribute(attributes, RTA_TABLE))? == table
+        let is_in_table = read_u32(attribute(attributes, RTA_TABLE))? == table
             && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
-        if !is_meant {
+        if !is_in_table {
             return None;
         }
         parse_prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)
@@ -240,7 +240,7 @@ pub fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
     let read = |body: &[u8]| read_u32(attribute(body.get(FAMILY_BYTES..)?, NETNSA_NSID));
     Ok(query_kernel(RTM_GETNSID, 0, &request, read)?
         .pop()
-        .filter(|found| found.cast_signed() >= 0))
+        .filter(|id| id.cast_signed() >= 0))
 }
 
 /// Builds a request body: a zeroed structure of `bytes` bytes, followed by one `u32` attribute.

@@ -30,34 +30,34 @@ impl Writer {
 
     /// Begins a message by writing its `nlmsghdr`. [`Self::end_message`] fills in the length.
     pub fn begin(&mut self, kind: u16, flags: u16, sequence: u32) -> Begun {
-        let begun = Begun(self.bytes.len());
+        let start = Begun(self.bytes.len());
         self.bytes.extend_from_slice(&0_u32.to_ne_bytes());
         self.bytes.extend_from_slice(&kind.to_ne_bytes());
         self.bytes.extend_from_slice(&flags.to_ne_bytes());
         self.bytes.extend_from_slice(&sequence.to_ne_bytes());
         self.bytes.extend_from_slice(&0_u32.to_ne_bytes());
-        begun
+        start
     }
 
     /// Ends a message by filling in its length.
-    pub fn end_message(&mut self, begun: Begun) {
-        let length = u32::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u32::MAX);
-        self.patch(begun, &length.to_ne_bytes());
+    pub fn end_message(&mut self, start: Begun) {
+        let length = u32::try_from(self.bytes.len().saturating_sub(start.0)).unwrap_or(u32::MAX);
+        self.patch(start, &length.to_ne_bytes());
     }
 
     /// Writes a string attribute with its terminating NUL.
     pub fn text(&mut self, kind: u16, text: &str) {
-        let begun = self.begin_attribute(kind);
+        let start = self.begin_attribute(kind);
         self.bytes.extend_from_slice(text.as_bytes());
         self.bytes.push(0);
-        self.end_attribute(begun);
+        self.end_attribute(start);
     }
 
     /// Writes an attribute with this value.
     pub fn attribute(&mut self, kind: u16, value: &[u8]) {
-        let begun = self.begin_attribute(kind);
+        let start = self.begin_attribute(kind);
         self.bytes.extend_from_slice(value);
-        self.end_attribute(begun);
+        self.end_attribute(start);
     }
 
     /// Begins an attribute that contains other attributes.
@@ -67,22 +67,22 @@ impl Writer {
 
     /// Begins an attribute. The caller appends the value and calls [`Self::end_attribute`].
     pub fn begin_attribute(&mut self, kind: u16) -> Begun {
-        let begun = Begun(self.bytes.len());
+        let start = Begun(self.bytes.len());
         self.bytes.extend_from_slice(&0_u16.to_ne_bytes());
         self.bytes.extend_from_slice(&kind.to_ne_bytes());
-        begun
+        start
     }
 
     /// Ends an attribute by filling in its length and adding padding.
-    pub fn end_attribute(&mut self, begun: Begun) {
-        let length = u16::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u16::MAX);
-        self.patch(begun, &length.to_ne_bytes());
+    pub fn end_attribute(&mut self, start: Begun) {
+        let length = u16::try_from(self.bytes.len().saturating_sub(start.0)).unwrap_or(u16::MAX);
+        self.patch(start, &length.to_ne_bytes());
         self.bytes
             .resize(self.bytes.len().next_multiple_of(ALIGNMENT), 0);
     }
 
-    fn patch(&mut self, begun: Begun, value: &[u8]) {
-        let field = self.bytes.get_mut(begun.0..);
+    fn patch(&mut self, start: Begun, value: &[u8]) {
+        let field = self.bytes.get_mut(start.0..);
         if let Some(field) = field.and_then(|rest| rest.get_mut(..value.len())) {
             field.copy_from_slice(value);
         }

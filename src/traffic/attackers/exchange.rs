@@ -101,7 +101,7 @@ impl Exchange {
             self.open.remove(&oldest);
         }
         // A request that the local kernel refuses correctly counts as unanswered.
-        let _sent = self.socket.send_to(&attempt.datagram, target);
+        let _ = self.socket.send_to(&attempt.datagram, target);
     }
 
     /// Listens until the next request is due, and processes at least the responses that have
@@ -143,9 +143,9 @@ impl Exchange {
         ended: Ended,
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
     ) -> Result<AttackStats, AttackError> {
-        let last = Instant::now() + LINGER;
+        let linger_until = Instant::now() + LINGER;
         while !self.open.is_empty()
-            && (Instant::now() < last || !(self.stop.ended() || self.has_given_up()))
+            && (Instant::now() < linger_until || !(self.stop.ended() || self.has_given_up()))
         {
             self.wait_for_answer(clock::STOP_CHECK_INTERVAL, &mut receive)?;
         }

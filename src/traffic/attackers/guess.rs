@@ -136,11 +136,11 @@ impl Guesser<'_> {
     fn next(&mut self, exchange: &mut Exchange) -> Option<Attempt> {
         let account = &self.options.account;
         let prng = &mut exchange.prng;
-        let kept = match self.options.tool {
+        let challenge = match self.options.tool {
             Tool::Svcrack | Tool::Fpbx => self.kept.pop(),
             Tool::SvcrackOneNonce => self.kept.last().cloned(),
         };
-        let Some(kept) = kept else {
+        let Some(challenge) = challenge else {
             self.serial = self.serial.wrapping_add(1);
             return Some(match self.options.tool {
                 Tool::Svcrack | Tool::SvcrackOneNonce => {
@@ -151,7 +151,7 @@ impl Guesser<'_> {
         };
         let password = self.options.wordlist.word(self.guesses)?;
         let guess = Guess {
-            kept: &kept,
+            kept: &challenge,
             password: &password,
             count: self.guesses + 1,
         };

@@ -59,14 +59,14 @@ pub(super) struct Ends {
 /// SIPVicious' REGISTER without credentials, of svcrack (one Call-ID for a run) or svwar (a new one
 /// each time).
 pub(super) fn svcrack_first(ends: Ends, account: &str, call_id: &str, prng: &mut Prng) -> Attempt {
-    let named = named_with_blank(account, ends);
+    let name_addr = named_with_blank(account, ends);
     sipvicious(
         ends,
         "REGISTER",
         prng,
         &[
-            ("To", named.clone()),
-            ("From", format!("{named};tag={FIRST_TAG}")),
+            ("To", name_addr.clone()),
+            ("From", format!("{name_addr};tag={FIRST_TAG}")),
             ("User-Agent", FRIENDLY_SCANNER.to_owned()),
             ("Call-ID", call_id.to_owned()),
             ("Contact", address(account, ends)),
@@ -85,7 +85,7 @@ pub(super) fn svcrack_guess(
     guess: Guess<'_>,
     prng: &mut Prng,
 ) -> Attempt {
-    let named = named_with_blank(account, ends);
+    let name_addr = named_with_blank(account, ends);
     let tag = hex_tag(&format!("{account}:{}", guess.password), prng);
     let credentials = svcrack_credentials(ends, account, guess, prng);
     sipvicious(
@@ -93,8 +93,8 @@ pub(super) fn svcrack_guess(
         "REGISTER",
         prng,
         &[
-            ("To", named.clone()),
-            ("From", format!("{named};tag={tag}")),
+            ("To", name_addr.clone()),
+            ("From", format!("{name_addr};tag={tag}")),
             ("User-Agent", FRIENDLY_SCANNER.to_owned()),
             ("Call-ID", call_id.to_owned()),
             ("Contact", address(account, ends)),
@@ -107,7 +107,7 @@ pub(super) fn svcrack_guess(
 
 /// svwar's REGISTER: one per extension, no blank between name and address.
 pub(super) fn svwar(ends: Ends, extension: &str, prng: &mut Prng) -> Attempt {
-    let named = format!("\"{extension}\"<{}>", address(extension, ends));
+    let name_addr = format!("\"{extension}\"<{}>", address(extension, ends));
     let tag = hex_tag(extension, prng);
     let call_id = prng.next_u32().to_string();
     sipvicious(
@@ -115,8 +115,8 @@ pub(super) fn svwar(ends: Ends, extension: &str, prng: &mut Prng) -> Attempt {
         "REGISTER",
         prng,
         &[
-            ("To", named.clone()),
-            ("From", format!("{named};tag={tag}")),
+            ("To", name_addr.clone()),
+            ("From", format!("{name_addr};tag={tag}")),
             ("User-Agent", FRIENDLY_SCANNER.to_owned()),
             ("Call-ID", call_id),
             ("Contact", address(extension, ends)),

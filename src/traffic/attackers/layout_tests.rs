@@ -38,9 +38,9 @@ fn unhex(attempt: &Attempt) -> String {
         .collect()
 }
 
-fn guess<'a>(kept: &'a SavedChallenge, password: &'a str, count: u32) -> Guess<'a> {
+fn guess<'a>(challenge: &'a SavedChallenge, password: &'a str, count: u32) -> Guess<'a> {
     Guess {
-        kept,
+        kept: challenge,
         password,
         count,
     }
@@ -48,7 +48,7 @@ fn guess<'a>(kept: &'a SavedChallenge, password: &'a str, count: u32) -> Guess<'
 
 #[test]
 fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
-    let kept = kept();
+    let challenge = kept();
     let first = svcrack_first(ends(), "1002", "585362028", &mut Prng::new(1));
     assert_eq!(line(&first, "CSeq"), "CSeq: 1 REGISTER");
     assert_eq!(
@@ -59,7 +59,7 @@ fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
         ends(),
         "1002",
         "585362028",
-        guess(&kept, "123456", 12),
+        guess(&challenge, "123456", 12),
         &mut Prng::new(2),
     );
     assert_eq!(line(&twelfth, "CSeq"), "CSeq: 2 REGISTER");
@@ -73,8 +73,14 @@ fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
 
 #[test]
 fn svcracks_headers_stand_in_its_order() {
-    let kept = kept();
-    let attempt = svcrack_guess(ends(), "1002", "5", guess(&kept, "x", 1), &mut Prng::new(2));
+    let challenge = kept();
+    let attempt = svcrack_guess(
+        ends(),
+        "1002",
+        "5",
+        guess(&challenge, "x", 1),
+        &mut Prng::new(2),
+    );
     let names: Vec<_> = lines(&attempt)
         .iter()
         .filter_map(|line| line.split_once(": ").map(|(name, _)| name.to_owned()))
@@ -97,21 +103,21 @@ fn svcracks_headers_stand_in_its_order() {
 
 #[test]
 fn every_guess_is_right_if_its_password_is() {
-    let kept = kept();
+    let challenge = kept();
     for count in [1, 9, 10, 118] {
         let attempts = [
             svcrack_guess(
                 ends(),
                 "1002",
                 "5",
-                guess(&kept, "x7", count),
+                guess(&challenge, "x7", count),
                 &mut Prng::new(2),
             ),
             fpbx(
                 ends(),
                 "1002",
                 count,
-                Some(guess(&kept, "x7", count)),
+                Some(guess(&challenge, "x7", count)),
                 &mut Prng::new(2),
             ),
         ];
@@ -131,12 +137,12 @@ fn every_guess_is_right_if_its_password_is() {
 
 #[test]
 fn svwar_asks_for_a_user_per_call_without_a_blank() {
-    let one = svwar(ends(), "100", &mut Prng::new(1));
-    let other = svwar(ends(), "101", &mut Prng::new(2));
-    assert_eq!(line(&one, "To"), "To: \"100\"<sip:100@198.51.100.10>");
-    assert!(unhex(&one).starts_with("100\u{1}"));
-    assert_ne!(line(&one, "Call-ID"), line(&other, "Call-ID"));
-    assert_eq!(line(&other, "CSeq"), "CSeq: 1 REGISTER");
+    let first = svwar(ends(), "100", &mut Prng::new(1));
+    let second = svwar(ends(), "101", &mut Prng::new(2));
+    assert_eq!(line(&first, "To"), "To: \"100\"<sip:100@198.51.100.10>");
+    assert!(unhex(&first).starts_with("100\u{1}"));
+    assert_ne!(line(&first, "Call-ID"), line(&second, "Call-ID"));
+    assert_eq!(line(&second, "CSeq"), "CSeq: 1 REGISTER");
 }
 
 #[test]
@@ -151,11 +157,11 @@ fn svmaps_tag_is_the_targets_address() {
     );
     let call_id = line(&attempt, "Call-ID: ")["Call-ID: ".len()..].to_owned();
     assert!(call_id.len() <= 25 && call_id.bytes().all(|byte| byte.is_ascii_digit()));
-    let six = Ends {
+    let ipv6_ends = Ends {
         source: "[2001:db8::66]:5060".parse().unwrap(),
         target: "[2001:db8::10]:5060".parse().unwrap(),
     };
-    let attempt = svmap(six, &mut Prng::new(1));
+    let attempt = svmap(ipv6_ends, &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@[2001:db8::10] SIP/2.0");
     assert!(
         unhex(&attempt).starts_with("2001db81013c4\u{1}"),
@@ -166,13 +172,13 @@ fn svmaps_tag_is_the_targets_address() {
 
 #[test]
 fn the_fpbx_agent_keeps_the_rules_of_transactions() {
-    let kept = kept();
+    let challenge = kept();
     let first = fpbx(ends(), "1001", 4, None, &mut Prng::new(1));
     let second = fpbx(
         ends(),
         "1001",
         4,
-        Some(guess(&kept, "x", 9)),
+        Some(guess(&challenge, "x", 9)),
         &mut Prng::new(1),
     );
     assert_eq!(

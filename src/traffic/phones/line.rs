@@ -196,16 +196,15 @@ impl Line {
         }
         let respond = |status, reason| {
             let response = Response::to(invite, status, reason).header("Contact", self.contact());
-            values(invite, "Record-Route")
-                .iter()
-                .fold(response.header("User-Agent", USER_AGENT), |all, route| {
-                    all.header("Record-Route", route)
-                })
+            values(invite, "Record-Route").iter().fold(
+                response.header("User-Agent", USER_AGENT),
+                |response, route| response.header("Record-Route", route),
+            )
         };
-        let taken = respond(200, "OK")
+        let accepted = respond(200, "OK")
             .header("Content-Type", "application/sdp")
             .body(sdp::describe(self.audio));
-        [respond(180, "Ringing"), taken]
+        [respond(180, "Ringing"), accepted]
             .map(|response| Outgoing::Sip(response.build()))
             .into()
     }
@@ -219,7 +218,7 @@ impl Line {
             self.dialog.branch = self.prng.next_u64();
             self.talk(response, now, self.plan.talk);
         }
-        let mut out = vec![Outgoing::Sip(self.request("ACK").build())];
+        let mut outgoing = vec![Outgoing::Sip(self.request("ACK").build())];
         if self.dialog.cseq == 1
             && let Some(challenge) = response.challenge()
         {
@@ -235,16 +234,16 @@ impl Line {
                 &mut self.prng,
             );
             self.dialog.to = format!("<{}>", self.dialog.target);
-            out.push(self.ask("INVITE", Some((name, proof)), now));
+            outgoing.push(self.ask("INVITE", Some((name, proof)), now));
         }
-        out
+        outgoing
     }
 
-    fn talk(&mut self, other: &Message<'_>, now: Timestamp, time: Duration) {
+    fn talk(&mut self, peer_message: &Message<'_>, now: Timestamp, duration: Duration) {
         let source = self.prng.next_u32();
-        let until = now.after(time);
+        let until = now.after(duration);
         let next = now.after(PACKET_TIME);
-        self.voice = sdp::audio_port(other).map(|port| Voice {
+        self.voice = sdp::audio_port(peer_message).map(|port| Voice {
             port,
             source,
             packets: 0,

@@ -139,29 +139,30 @@ impl Phone {
 
     /// When the phone next needs to be polled.
     pub fn next_wake(&self) -> Timestamp {
-        let turn = match &self.state {
+        let next_action = match &self.state {
             State::Waiting { until } => *until,
             State::Asking(pending) => pending.again_at,
         };
-        self.next_keep_alive.map_or(turn, |at| at.min(turn))
+        self.next_keep_alive
+            .map_or(next_action, |at| at.min(next_action))
     }
 
     /// Does what is due and returns the datagrams to send.
     pub fn poll(&mut self, now: Timestamp) -> Vec<Vec<u8>> {
-        let mut out = Vec::new();
-        if let (Some(at), Some(every)) = (self.next_keep_alive, self.options.keep_alive)
+        let mut datagrams = Vec::new();
+        if let (Some(at), Some(interval)) = (self.next_keep_alive, self.options.keep_alive)
             && at <= now
         {
-            self.next_keep_alive = Some(now.after(every));
+            self.next_keep_alive = Some(now.after(interval));
             self.stats.keep_alives += 1;
-            out.push(b"\r\n\r\n".to_vec());
+            datagrams.push(b"\r\n\r\n".to_vec());
         }
         match &mut self.state {
-            State::Waiting { until } if *until <= now => out.push(self.ask(Proof::None, now)),
+            State::Waiting { until } if *until <= now => datagrams.push(self.ask(Proof::None, now)),
             State::Asking(pending) if pending.again_at <= now && pending.sent < TRANSMISSIONS => {
                 pending.again_at = now.after(FIRST_WAIT * 2_u32.saturating_pow(pending.sent));
                 pending.sent += 1;
-                out.push(pending.datagram.clone());
+                datagrams.push(pending.datagram.clone());
             }
             State::Asking(pending) if pending.again_at <= now => {
                 self.stats.silences += 1;
@@ -170,7 +171,7 @@ impl Phone {
             }
             State::Waiting { .. } | State::Asking(_) => {}
         }
-        out
+        datagrams
     }
 
     /// Processes a datagram and returns the one to send.
@@ -366,19 +367,19 @@ mod tests {
     /// Exchanges messages until the phone has nothing to send, and returns the responses' first
     /// lines.
     fn talk(phone: &mut Phone, registrar: &mut Registrar, now: Timestamp) -> Vec<String> {
-        let mut heard = Vec::new();
-        let mut turn = phone.poll(now).pop();
-        while let Some(request) = turn {
+        let mut status_lines = Vec::new();
+        let mut next_request = phone.poll(now).pop();
+        while let Some(request) = next_request {
             let arrival = Arrival {
                 source: "192.0.2.50:40001".parse().unwrap(),
                 local: "198.51.100.10:5060".parse().unwrap(),
                 at: now,
             };
             let answer = registrar.handle(arrival, &request).answer.unwrap();
-            heard.push(text(answer.split(|byte| *byte == b'\r').next()));
-            turn = phone.receive(&answer, now);
+            status_lines.push(text(answer.split(|byte| *byte == b'\r').next()));
+            next_request = phone.receive(&answer, now);
         }
-        heard
+        status_lines
     }
 
     const CHALLENGE: &str = "SIP/2.0 401 Unauthorized";

@@ -126,15 +126,19 @@ impl Office {
         stop: &Stop,
         mut report: impl FnMut(OfficeStats),
     ) -> Result<OfficeStats, OfficeError> {
-        let ran = thread::scope(|scope| {
+        let result = thread::scope(|scope| {
             let started: Result<Vec<_>, _> = self
                 .seats
                 .iter()
-                .map(|seat| {
-                    let sit = || seat.sit(self.registrar, stop).inspect_err(|_| stop.end());
+                .map(|phone_socket| {
+                    let run_phone = || {
+                        phone_socket
+                            .sit(self.registrar, stop)
+                            .inspect_err(|_| stop.end())
+                    };
                     thread::Builder::new()
                         .stack_size(STACK_BYTES)
-                        .spawn_scoped(scope, sit)
+                        .spawn_scoped(scope, run_phone)
                 })
                 .collect();
             let threads = started
@@ -151,7 +155,7 @@ impl Office {
         });
         let stats = self.stats();
         report(stats);
-        ran.map(|()| stats)
+        result.map(|()| stats)
     }
 
     /// What the phones have done so far.
@@ -160,12 +164,12 @@ impl Office {
             phones: self.seats.len() as u32,
             ..OfficeStats::default()
         };
-        for seat in &self.seats {
-            seat.with_phone(|phone| {
+        for phone_socket in &self.seats {
+            phone_socket.with_phone(|phone| {
                 stats.registered += u32::from(phone.is_registered());
                 stats.sum.add(phone.stats());
             });
-            if let Some(handset) = seat.handset() {
+            if let Some(handset) = phone_socket.handset() {
                 stats.rings += handset.line.rings;
                 stats.heard += handset.heard;
             }
@@ -197,15 +201,15 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocke
     }
     let mut prng = clock::prng().map_err(OfficeError::Seed)?;
     let now = clock::now();
-    let seat = |index: u32| {
+    let open_phone = |index: u32| {
         let port = if options.first_port == 0 {
             0
         } else {
             options.first_port.saturating_add(index as u16)
         };
-        let asked = SocketAddr::new(options.address, port);
-        let bind = |error| OfficeError::Bind(asked, error);
-        let socket = UdpSocket::bind(asked).map_err(bind)?;
+        let address = SocketAddr::new(options.address, port);
+        let bind = |error| OfficeError::Bind(address, error);
+        let socket = UdpSocket::bind(address).map_err(bind)?;
         let local = socket.local_addr().map_err(bind)?;
         let account = options.first_account.saturating_add(index).to_string();
         let settings = PhoneOptions {
@@ -245,7 +249,7 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocke
             handset: handset.map(Mutex::new),
         })
     };
-    (0..options.phones).map(seat).collect()
+    (0..options.phones).map(open_phone).collect()
 }
 
 impl Handset {
@@ -261,7 +265,7 @@ impl Handset {
 
     /// Sends a packet. One that the kernel refuses is lost, as on the wire.
     fn send(&self, outgoing: Outgoing, sip: &UdpSocket, registrar: SocketAddr) {
-        let _sent = match outgoing {
+        let _ = match outgoing {
             Outgoing::Sip(datagram) => sip.send_to(&datagram, registrar),
             Outgoing::Audio(port, packet) => self.audio.send_to(&packet, (registrar.ip(), port)),
         };
@@ -270,10 +274,10 @@ impl Handset {
 
 impl PhoneSocket {
     fn sit(&self, registrar: SocketAddr, stop: &Stop) -> Result<(), OfficeError> {
-        let broken = |error| OfficeError::Socket(self.local, error);
+        let socket_error = |error| OfficeError::Socket(self.local, error);
         self.socket
             .set_read_timeout(Some(STOP_CHECK_INTERVAL))
-            .map_err(broken)?;
+            .map_err(socket_error)?;
         let mut buffer = vec![0; DATAGRAM_BYTES];
         while !stop.ended() {
             let now = clock::now();
@@ -284,14 +288,14 @@ impl PhoneSocket {
             let wake = self
                 .talk(registrar, now)
                 .map_or(wake, |packet| packet.min(wake));
-            if !clock::readable(&self.socket, sleep_time(now, wake)).map_err(broken)? {
+            if !clock::readable(&self.socket, sleep_time(now, wake)).map_err(socket_error)? {
                 continue;
             }
             let received = match self.socket.recv_from(&mut buffer) {
                 Ok((length, from)) if from == registrar => buffer.get(..length).unwrap_or_default(),
                 Ok(_stranger) => continue,
                 Err(error) if clock::passes(&error) => continue,
-                Err(error) => return Err(broken(error)),
+                Err(error) => return Err(socket_error(error)),
             };
             if let Some(mut handset) = self.handset()
                 && let Some(out) = handset.line.receive(received, clock::now())
@@ -333,7 +337,7 @@ impl PhoneSocket {
     fn send(&self, datagram: &[u8], registrar: SocketAddr) {
         // A datagram that the kernel refuses is lost, as one on the wire may be: the phone repeats
         // it.
-        let _sent = self.socket.send_to(datagram, registrar);
+        let _ = self.socket.send_to(datagram, registrar);
     }
 
     fn with_phone<T>(&self, act: impl FnOnce(&mut Phone) -> T) -> T {

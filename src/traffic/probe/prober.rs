@@ -73,7 +73,7 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
             let text = datagram(options.run, number, source, times.target);
             times.at.push(clock::now());
             // A number that the local kernel refuses correctly counts as dropped.
-            let _sent = socket.send_to(text.as_bytes(), times.target);
+            let _ = socket.send_to(text.as_bytes(), times.target);
         }
         if is_last {
             break;

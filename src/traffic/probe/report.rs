@@ -54,15 +54,17 @@ pub struct FirstDrop {
 /// The first drop after `tip`; `None` if the last number arrived, or nothing was sent after it:
 /// then nothing is blocked.
 pub fn first_drop_after(sent: &SentTimes, arrived: &Arrived, tip: Timestamp) -> Option<FirstDrop> {
-    let came = ArrivalFlags::of(arrived, sent.at.len());
-    let before = sent.at.partition_point(|at| *at < tip);
-    let last = (0..sent.at.len()).rev().find(|number| came.has(*number));
-    let first = last.map_or(0, |last| last + 1).max(before);
+    let arrivals = ArrivalFlags::of(arrived, sent.at.len());
+    let sent_before_tip = sent.at.partition_point(|at| *at < tip);
+    let last = (0..sent.at.len())
+        .rev()
+        .find(|number| arrivals.has(*number));
+    let first = last.map_or(0, |last| last + 1).max(sent_before_tip);
     let at = sent.at.get(first)?;
     Some(FirstDrop {
         number: ProbeNumber(u32::try_from(first).unwrap_or(u32::MAX)),
         delay: at.since(tip),
-        lost: (0..first).filter(|number| !came.has(*number)).count() as u64,
+        lost: (0..first).filter(|number| !arrivals.has(*number)).count() as u64,
     })
 }
 

@@ -173,13 +173,13 @@ impl Registrar {
             contacts.retain(|_, binding| now < binding.until);
         }
         self.bindings.retain(|_, contacts| !contacts.is_empty());
-        let Some(every) = self.options.qualify else {
+        let Some(interval) = self.options.qualify else {
             return Vec::new();
         };
         if now < self.next_qualify {
             return Vec::new();
         }
-        self.next_qualify = now.after(every);
+        self.next_qualify = now.after(interval);
         let prng = &mut self.prng;
         let bound = self.bindings.values().flatten();
         bound
@@ -282,13 +282,13 @@ impl Registrar {
         self.stats.registered += 1;
         let contacts = self.bindings.entry(account.clone()).or_default();
         contacts.retain(|_, binding| arrival.at < binding.until);
-        let asked = wire::validity(message).min(LONGEST_BINDING);
+        let expiry = wire::validity(message).min(LONGEST_BINDING);
         let contact = message
             .contact()
             .map(|contact| wire::text(Some(contact.uri)));
         match contact {
-            Some(all) if all == "*" => contacts.clear(),
-            Some(uri) if asked.is_zero() => drop(contacts.remove(&uri)),
+            Some(wildcard) if wildcard == "*" => contacts.clear(),
+            Some(uri) if expiry.is_zero() => drop(contacts.remove(&uri)),
             Some(uri) if contacts.len() < CONTACTS || contacts.contains_key(&uri) => {
                 let Arrival { source, local, at } = arrival;
                 contacts.insert(
@@ -296,7 +296,7 @@ impl Registrar {
                     Binding {
                         source,
                         local,
-                        until: at.after(asked),
+                        until: at.after(expiry),
                     },
                 );
             }
@@ -305,8 +305,8 @@ impl Registrar {
         }
         let mut answer = Response::to(message, 200, "OK").header("Server", SERVER);
         for (uri, binding) in &*contacts {
-            let left = binding.until.since(arrival.at).as_secs();
-            answer = answer.header("Contact", format!("<{uri}>;expires={left}"));
+            let seconds_left = binding.until.since(arrival.at).as_secs();
+            answer = answer.header("Contact", format!("<{uri}>;expires={seconds_left}"));
         }
         let incident = Incident::Registered {
             source: arrival.source.ip(),

@@ -71,8 +71,8 @@ impl Fixture {
         ))
     }
 
-    fn with_credentials(&mut self, who: Login<'_>, nonce: &str) -> (Vec<u8>, Option<Incident>) {
-        let (account, password) = who;
+    fn with_credentials(&mut self, login: Login<'_>, nonce: &str) -> (Vec<u8>, Option<Incident>) {
+        let (account, password) = login;
         let value = authorization("REGISTER", (account, password), nonce);
         self.request(
             "REGISTER",
@@ -114,13 +114,13 @@ const RIGHT: (&str, &str) = ("1001", "Kx7-1001-vQ");
 #[test]
 fn a_challenge_is_answered_and_the_phone_is_bound_until_its_time_is_over() {
     let mut fixture = Fixture::new(|_| {});
-    let (challenge, told) = fixture.request("REGISTER", "1001", &[]);
-    assert_eq!((status(&challenge), told), (401, None));
+    let (challenge, incident) = fixture.request("REGISTER", "1001", &[]);
+    assert_eq!((status(&challenge), incident), (401, None));
     assert!(!sip::parse(&challenge).unwrap().challenge().unwrap().stale);
     let nonce = fixture.nonce();
-    let (answer, told) = fixture.with_credentials(RIGHT, &nonce);
+    let (answer, incident) = fixture.with_credentials(RIGHT, &nonce);
     assert_eq!(status(&answer), 200);
-    assert!(matches!(told, Some(Incident::Registered { account, .. }) if account == "1001"));
+    assert!(matches!(incident, Some(Incident::Registered { account, .. }) if account == "1001"));
     assert!(
         String::from_utf8(answer)
             .unwrap()
@@ -140,7 +140,7 @@ fn a_wrong_password_is_rejected_counted_and_challenged_again() {
     let mut fixture = Fixture::new(|_| {});
     for count in 1..=3 {
         let nonce = fixture.nonce();
-        let (answer, told) = fixture.with_credentials(("1001", "secret"), &nonce);
+        let (answer, incident) = fixture.with_credentials(("1001", "secret"), &nonce);
         let answer = sip::parse(&answer).unwrap();
         assert_eq!(
             (answer.status(), answer.challenge().unwrap().stale),
@@ -150,7 +150,7 @@ fn a_wrong_password_is_rejected_counted_and_challenged_again() {
         let source = "192.0.2.50".parse().unwrap();
         let account = "1001".to_owned();
         assert_eq!(
-            told,
+            incident,
             Some(Incident::Rejected {
                 source,
                 account,
@@ -168,13 +168,13 @@ fn an_old_nonce_is_stale_only_if_the_password_was_right() {
     let mut fixture = Fixture::new(|_| {});
     let nonce = fixture.nonce();
     fixture.now = fixture.now.after(Duration::from_secs(300));
-    for (who, stale) in [(RIGHT, true), (("1001", "secret"), false)] {
-        let (answer, told) = fixture.with_credentials(who, &nonce);
+    for (login, stale) in [(RIGHT, true), (("1001", "secret"), false)] {
+        let (answer, incident) = fixture.with_credentials(login, &nonce);
         assert_eq!(
             sip::parse(&answer).unwrap().challenge().unwrap().stale,
             stale
         );
-        assert_eq!(told.is_some(), !stale);
+        assert_eq!(incident.is_some(), !stale);
     }
     assert_eq!(fixture.registrar.stats().stale, 1);
 }
@@ -184,9 +184,9 @@ fn the_password_of_another_account_is_rejected() {
     let mut fixture = Fixture::new(|_| {});
     let nonce = fixture.nonce();
     let value = authorization("REGISTER", ("1002", "Kx7-1002-vQ"), &nonce);
-    let (answer, told) = fixture.request("REGISTER", "1001", &[("Authorization", &value)]);
+    let (answer, incident) = fixture.request("REGISTER", "1001", &[("Authorization", &value)]);
     assert_eq!(status(&answer), 401);
-    assert!(matches!(told, Some(Incident::Rejected { account, .. }) if account == "1002"));
+    assert!(matches!(incident, Some(Incident::Rejected { account, .. }) if account == "1002"));
 }
 
 #[test]
@@ -196,15 +196,18 @@ fn the_policy_chooses_what_wrong_passwords_and_unknown_users_get() {
         options.unknown_user = UnknownUser::NotFound;
     });
     let nonce = fixture.nonce();
-    let (answer, told) = fixture.with_credentials(("1001", "secret"), &nonce);
+    let (answer, incident) = fixture.with_credentials(("1001", "secret"), &nonce);
     assert_eq!(status(&answer), 403);
-    assert!(matches!(told, Some(Incident::Rejected { status: 403, .. })));
-    let (answer, told) = fixture.request("REGISTER", "2000", &[]);
-    assert_eq!((status(&answer), told), (404, None));
-    let (answer, told) = fixture.with_credentials(("2000", "secret"), &nonce);
+    assert!(matches!(
+        incident,
+        Some(Incident::Rejected { status: 403, .. })
+    ));
+    let (answer, incident) = fixture.request("REGISTER", "2000", &[]);
+    assert_eq!((status(&answer), incident), (404, None));
+    let (answer, incident) = fixture.with_credentials(("2000", "secret"), &nonce);
     assert_eq!(status(&answer), 404);
     assert!(matches!(
-        told,
+        incident,
         Some(Incident::Rejected {
             status: 404,
             count: 2,
@@ -264,13 +267,21 @@ fn a_call_without_audio_is_not_connected() {
     fixture.with_credentials(RIGHT, &nonce);
     let value = authorization("INVITE", RIGHT, &nonce);
     for (callee, expected) in [("1001", 480), ("1002", 404)] {
-        let (answer, told) = fixture.request("INVITE", callee, &[("Proxy-Authorization", &value)]);
-        assert_eq!((status(&answer), told), (expected, None));
+        let (answer, incident) =
+            fixture.request("INVITE", callee, &[("Proxy-Authorization", &value)]);
+        assert_eq!((status(&answer), incident), (expected, None));
     }
-    let wrong = authorization("INVITE", ("1001", "secret"), &nonce);
-    let (answer, told) = fixture.request("INVITE", "1002", &[("Proxy-Authorization", &wrong)]);
+    let wrong_authorization = authorization("INVITE", ("1001", "secret"), &nonce);
+    let (answer, incident) = fixture.request(
+        "INVITE",
+        "1002",
+        &[("Proxy-Authorization", &wrong_authorization)],
+    );
     assert_eq!(status(&answer), 407);
-    assert!(matches!(told, Some(Incident::Rejected { status: 407, .. })));
+    assert!(matches!(
+        incident,
+        Some(Incident::Rejected { status: 407, .. })
+    ));
 }
 
 #[test]
@@ -297,9 +308,9 @@ fn bound_phones_are_asked_whether_they_are_alive() {
     let mut fixture = Fixture::new(|options| options.qualify = Some(Duration::from_secs(30)));
     let nonce = fixture.nonce();
     fixture.with_credentials(RIGHT, &nonce);
-    let asked = fixture.registrar.due(fixture.now);
-    let [request] = &asked[..] else {
-        panic!("{asked:?}")
+    let due_requests = fixture.registrar.due(fixture.now);
+    let [request] = &due_requests[..] else {
+        panic!("{due_requests:?}")
     };
     assert_eq!(
         (request.target.to_string(), request.local.to_string()),

@@ -132,30 +132,33 @@ impl RegistrarServer {
         self.ports.iter().map(|port| port.local)
     }
 
-    /// Serves until stopped; `tell` receives every incident, and the statistics at the end.
+    /// Serves until stopped; `on_report` receives every incident, and the statistics at the end.
     ///
     /// # Errors
     /// When a socket breaks; the others are stopped then.
-    pub fn run(&self, stop: &Stop, tell: impl Fn(Report) + Sync) -> Result<(), ServerError> {
+    pub fn run(&self, stop: &Stop, on_report: impl Fn(Report) + Sync) -> Result<(), ServerError> {
         let served = thread::scope(|scope| {
             let receivers: Vec<_> = self
                 .ports
                 .iter()
                 .map(|port| {
-                    scope.spawn(|| self.serve(port, stop, &tell).inspect_err(|_| stop.end()))
+                    scope.spawn(|| {
+                        self.serve(port, stop, &on_report)
+                            .inspect_err(|_| stop.end())
+                    })
                 })
                 .collect();
             while !stop.wait(HOUSEKEEPING) {
                 self.send_due();
                 if stop.report_wanted() {
-                    self.report(&tell);
+                    self.report(&on_report);
                 }
             }
             receivers
                 .into_iter()
                 .try_for_each(|receiver| receiver.join().unwrap_or(Ok(())))
         });
-        self.report(&tell);
+        self.report(&on_report);
         if let Some(tap) = &self.tap {
             tap.finish();
         }
@@ -176,7 +179,7 @@ impl RegistrarServer {
         &self,
         port: &Port,
         stop: &Stop,
-        tell: &(impl Fn(Report) + Sync),
+        on_report: &(impl Fn(Report) + Sync),
     ) -> Result<(), ServerError> {
         let mut buffer = vec![0; DATAGRAM_BYTES];
         while !stop.ended() {
@@ -193,7 +196,7 @@ impl RegistrarServer {
             };
             self.record(arrival.at, (source, port.local), datagram);
             if !held(&port.probes).observe(datagram) && !self.pass(port, arrival, datagram) {
-                self.answer(port, arrival, datagram, tell);
+                self.answer(port, arrival, datagram, on_report);
             }
         }
         held(&port.probes)
@@ -208,7 +211,7 @@ impl RegistrarServer {
             return false;
         };
         self.record(clock::now(), (port.local, phone), &message);
-        let _sent = port.socket.send_to(&message, phone); // Its sender repeats what is lost.
+        let _ = port.socket.send_to(&message, phone); // Its sender repeats what is lost.
         true
     }
 
@@ -217,7 +220,7 @@ impl RegistrarServer {
         port: &Port,
         arrival: Arrival,
         datagram: &[u8],
-        tell: &(impl Fn(Report) + Sync),
+        on_report: &(impl Fn(Report) + Sync),
     ) {
         let handled = held(&self.registrar).handle(arrival, datagram);
         let connect = |callee| held(&port.calls).connect(datagram, arrival.source, callee);
@@ -229,10 +232,10 @@ impl RegistrarServer {
             sent_at = clock::now();
             self.record(sent_at, (port.local, arrival.source), answer);
             // An answer that the kernel refuses is lost, as one on the wire may be.
-            let _sent = port.socket.send_to(answer, arrival.source);
+            let _ = port.socket.send_to(answer, arrival.source);
         }
         if let Some(incident) = handled.incident {
-            tell(Report::Incident(incident.with_time(sent_at)));
+            on_report(Report::Incident(incident.with_time(sent_at)));
         }
     }
 
@@ -244,22 +247,22 @@ impl RegistrarServer {
             };
             self.record(now, (port.local, request.target), &request.datagram);
             // A request that the kernel refuses is lost too, and the phone is asked again later.
-            let _sent = port.socket.send_to(&request.datagram, request.target);
+            let _ = port.socket.send_to(&request.datagram, request.target);
         }
     }
 
     fn record(&self, at: log_format::time::Timestamp, ends: Ends, datagram: &[u8]) {
         if let Some(tap) = &self.tap {
             // Recording cannot fail: a datagram that came over this socket fits into a packet.
-            let _recorded = tap.record(at, ends, datagram);
+            let _ = tap.record(at, ends, datagram);
         }
     }
 
-    fn report(&self, tell: &impl Fn(Report)) {
-        tell(Report::Stats(self.stats()));
+    fn report(&self, on_report: &impl Fn(Report)) {
+        on_report(Report::Stats(self.stats()));
         for port in &self.ports {
             for arrived in held(&port.probes).report(port.local) {
-                tell(Report::Arrived(arrived));
+                on_report(Report::Arrived(arrived));
             }
         }
     }

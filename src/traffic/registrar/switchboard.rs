@@ -192,7 +192,7 @@ fn carry(from: &UdpSocket, to: &UdpSocket, stop: &Stop) {
         if let Ok(length) = from.recv(&mut packet) {
             silent_waits = 0;
             // This fails until the other phone has named its port.
-            let _sent = to.send(packet.get(..length).unwrap_or_default());
+            let _ = to.send(packet.get(..length).unwrap_or_default());
         }
     }
 }

@@ -35,12 +35,12 @@ fn each_fault_is_named_and_a_wrong_password_is_tried_once() {
         let (result, accepted) = call_server(flaw, password);
         (result.fault.unwrap(), result.status, accepted.join(", "))
     };
-    let wrong = (
+    let wrong_password_fault = (
         TestCallFault::RegistrationRefused,
         Some(401),
         "wrong password".to_owned(),
     );
-    assert_eq!(fault(Flaw::None, "another"), wrong);
+    assert_eq!(fault(Flaw::None, "another"), wrong_password_fault);
     let without_bye = || "REGISTER 60, INVITE, REGISTER 0".to_owned();
     assert_eq!(
         fault(Flaw::NoEchoNumber, PASSWORD),
@@ -61,24 +61,24 @@ fn each_fault_is_named_and_a_wrong_password_is_tried_once() {
 fn call_server(flaw: Flaw, password: &str) -> (TestCall, Vec<String>) {
     let [signalling, audio] = [(); 2].map(|()| clock::udp(SocketAddr::new(HERE, 0)).unwrap());
     let is_over = AtomicBool::new(false);
-    let datagrams = |socket: &UdpSocket, take: &mut dyn FnMut(&[u8]) -> Vec<Vec<u8>>| {
+    let serve = |socket: &UdpSocket, respond: &mut dyn FnMut(&[u8]) -> Vec<Vec<u8>>| {
         let mut buffer = [0; 2_048];
         while !is_over.load(Ordering::Relaxed) {
             let Ok((length, peer)) = socket.recv_from(&mut buffer) else {
                 continue;
             };
-            for reply in take(&buffer[..length]) {
+            for reply in respond(&buffer[..length]) {
                 socket.send_to(&reply, peer).unwrap();
             }
         }
     };
-    let mut seen = Vec::new();
+    let mut requests = Vec::new();
     let port = audio.local_addr().unwrap().port();
     let result = thread::scope(|scope| {
-        scope.spawn(|| datagrams(&audio, &mut |packet| vec![packet.to_vec()]));
+        scope.spawn(|| serve(&audio, &mut |packet| vec![packet.to_vec()]));
         scope.spawn(|| {
-            datagrams(&signalling, &mut |datagram| {
-                answer(&sip::parse(datagram).unwrap(), flaw, port, &mut seen)
+            serve(&signalling, &mut |datagram| {
+                answer(&sip::parse(datagram).unwrap(), flaw, port, &mut requests)
             });
         });
         let server = signalling.local_addr().unwrap();
@@ -93,10 +93,10 @@ fn call_server(flaw: Flaw, password: &str) -> (TestCall, Vec<String>) {
         result.unwrap()
     });
     // A busy machine repeats a request.
-    seen.dedup_by(|one, other| one == other);
+    requests.dedup_by(|one, other| one == other);
     (
         result,
-        seen.into_iter().map(|(_, request)| request).collect(),
+        requests.into_iter().map(|(_, request)| request).collect(),
     )
 }
 
@@ -104,7 +104,7 @@ fn answer(
     request: &Message<'_>,
     flaw: Flaw,
     port: u16,
-    seen: &mut Vec<(String, String)>,
+    requests: &mut Vec<(String, String)>,
 ) -> Vec<Vec<u8>> {
     let method = text(request.method());
     if method.is_empty() || method == "ACK" {
@@ -125,10 +125,10 @@ fn answer(
     };
     let branch = text(request.branch());
     if credentials.nonce != Some(b"2") || !digest::is_right(&credentials, PASSWORD, &method) {
-        seen.push((branch, "wrong password".to_owned()));
+        requests.push((branch, "wrong password".to_owned()));
         return vec![challenge];
     }
-    seen.push((
+    requests.push((
         branch,
         request
             .expires()

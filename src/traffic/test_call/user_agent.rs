@@ -208,19 +208,19 @@ impl<'a> UserAgent<'a> {
         let branch = format!("z9hG4bK{:x}", dialog.branch);
         let mut buffer = [0; MAX_MESSAGE_BYTES];
         let mut wait = FIRST_WAIT;
-        let mut again_at = Instant::now();
+        let mut resend_at = Instant::now();
         loop {
             let now = Instant::now();
             if deadline <= now {
                 return Ok(None);
             }
-            if again_at <= now {
+            if resend_at <= now {
                 self.send(request)?;
-                again_at = now + wait;
+                resend_at = now + wait;
                 wait *= 2;
             }
-            let patience = again_at.min(deadline).saturating_duration_since(now);
-            let Some(datagram) = receive(&self.socket, &mut buffer, self.server().ip(), patience)?
+            let timeout = resend_at.min(deadline).saturating_duration_since(now);
+            let Some(datagram) = receive(&self.socket, &mut buffer, self.server().ip(), timeout)?
             else {
                 continue;
             };

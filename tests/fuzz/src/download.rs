@@ -13,28 +13,29 @@ const PART_BYTES: usize = 4_096;
 
 /// Panics if anything beside the destination has changed.
 pub(crate) fn run(bytes: &[u8]) {
-    let here = std::env::temp_dir().join(format!("download-{}", std::process::id()));
-    let beside = here.join("beside");
-    let destination = here.join("copy");
-    fs::create_dir_all(&beside).unwrap();
-    fs::write(beside.join("file"), "untouched").unwrap();
-    for typed in [
+    let root = std::env::temp_dir().join(format!("download-{}", std::process::id()));
+    let neighbour = root.join("beside");
+    let destination = root.join("copy");
+    fs::create_dir_all(&neighbour).unwrap();
+    fs::write(neighbour.join("file"), "untouched").unwrap();
+    for target in [
         destination.clone(),
-        here.clone(),
+        root.clone(),
         destination.join("out"),
         destination.join("out/file"),
     ] {
         let copy = |staging: Staging| staging.unpack(bytes).and_then(|()| staging.commit());
-        let _refused_or_whole = Staging::beside(&typed, Path::new("/copy")).and_then(copy);
+        // A refusal is as good as a complete copy here.
+        let _ = Staging::beside(&target, Path::new("/copy")).and_then(copy);
     }
     assert_eq!(
-        fs::read_to_string(beside.join("file")).unwrap(),
+        fs::read_to_string(neighbour.join("file")).unwrap(),
         "untouched"
     );
     assert!(
-        fs::read_dir(&beside).unwrap().count() == 1 && fs::read_dir(&here).unwrap().count() <= 2
+        fs::read_dir(&neighbour).unwrap().count() == 1 && fs::read_dir(&root).unwrap().count() <= 2
     );
-    remove(&here);
+    remove(&root);
 }
 
 /// Removes a folder. An archive may have brought subfolders that their owner may not enter.

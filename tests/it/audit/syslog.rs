@@ -20,7 +20,7 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
     let folder = Scratch::new("syslog");
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
-    let stranger = certify(folder.path());
+    let untrusted_tls = certify(folder.path());
     let tls = certify(folder.path());
     let address = listener.local_addr().unwrap();
     let pem = folder.path().join("both.pem");
@@ -32,7 +32,7 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
     cluster.restart(0);
     cluster.wait_until_whole();
     assert!(
-        batch(&mut accept(&listener, &stranger)).is_err(),
+        batch(&mut accept(&listener, &untrusted_tls)).is_err(),
         "an unknown server gets nothing"
     );
     wait_until("the host says why", || {
@@ -75,32 +75,32 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
         .iter()
         .map(|record| record["seq"].clone())
         .collect();
-    let all = run(
+    let exported = run(
         &cluster,
         &format!("audit export --records --until {}", sent.last().unwrap()),
     );
-    let all = all
+    let exported = exported
         .lines()
         .map(|line| serde_json::from_str::<Value>(line).unwrap()["seq"].clone());
-    assert_eq!(sent, all.collect::<Vec<_>>());
+    assert_eq!(sent, exported.collect::<Vec<_>>());
 }
 
 /// Makes one certificate for both sides, and a server that asks clients for it.
 fn certify(folder: &Path) -> Arc<ServerConfig> {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     fs::write(
         folder.join("both.pem"),
-        made.cert.pem() + &made.signing_key.serialize_pem(),
+        certified.cert.pem() + &certified.signing_key.serialize_pem(),
     )
     .unwrap();
     let mut roots = RootCertStore::empty();
-    roots.add(made.cert.der().clone()).unwrap();
+    roots.add(certified.cert.der().clone()).unwrap();
     let server = ServerConfig::builder()
         .with_client_cert_verifier(WebPkiClientVerifier::builder(roots.into()).build().unwrap());
-    let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
+    let key = PrivateKeyDer::Pkcs8(certified.signing_key.serialize_der().into());
     Arc::new(
         server
-            .with_single_cert(vec![made.cert.der().clone()], key)
+            .with_single_cert(vec![certified.cert.der().clone()], key)
             .unwrap(),
     )
 }
@@ -124,9 +124,9 @@ fn batch(stream: &mut impl Read) -> io::Result<Vec<Value>> {
     let text = io::read_to_string(stream)?;
     let mut rest = text.as_str();
     let mut records = Vec::new();
-    while let Some((length, more)) = rest.split_once(' ') {
+    while let Some((length, after_length)) = rest.split_once(' ') {
         let message;
-        (message, rest) = more.split_at(length.parse().unwrap());
+        (message, rest) = after_length.split_at(length.parse().unwrap());
         let fields: Vec<&str> = message.splitn(8, ' ').collect();
         let record: Value = serde_json::from_str(fields[7]).unwrap();
         let [at, action] = ["at", "action"].map(|key| record[key].as_str().unwrap());

@@ -12,15 +12,15 @@ use crate::support::wait_until;
 fn of_concurrent_rotations_only_one_succeeds() {
     let cluster = Cluster::start(3);
     let rotate = |host| cluster.palisade(host, &["cluster", "authority", "rotate"]);
-    let done = std::thread::scope(|scope| {
-        let asked = [0, 1, 2, 0].map(|host| scope.spawn(move || rotate(host)));
-        asked.map(|asked| asked.join().unwrap())
+    let outputs = std::thread::scope(|scope| {
+        let rotations = [0, 1, 2, 0].map(|host| scope.spawn(move || rotate(host)));
+        rotations.map(|rotations| rotations.join().unwrap())
     });
-    let made = done
+    let successes = outputs
         .iter()
         .filter(|rotated| rotated.status.success())
         .count();
-    assert_eq!(made, 1, "{done:?}");
+    assert_eq!(successes, 1, "{outputs:?}");
     let second = second_authority(&cluster, 0);
     wait_until("every host has a certificate of the new authority", || {
         (0..3).all(|host| authority_of(&cluster, 0, host) == second)
@@ -31,61 +31,64 @@ fn of_concurrent_rotations_only_one_succeeds() {
 fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     let mut cluster = Cluster::start(3);
     let leader = cluster.wait_for_leader(0);
-    let [one, off] = [1, 2].map(|step| (leader + step) % 3);
-    let early = cluster.palisade(one, &["cluster", "authority", "retire"]);
+    let [follower, offline] = [1, 2].map(|step| (leader + step) % 3);
+    let early = cluster.palisade(follower, &["cluster", "authority", "retire"]);
     assert!(
         String::from_utf8_lossy(&early.stdout).contains("one authority"),
         "{early:?}"
     );
 
     // One host is down while the others change to the new CA.
-    cluster.wait_for_own_key(off);
-    cluster.kill9(off);
-    let old = fs::read(cluster.folder(off).join("host.pem")).unwrap();
-    let rotated = cluster.palisade(one, &["cluster", "authority", "rotate"]);
+    cluster.wait_for_own_key(offline);
+    cluster.kill9(offline);
+    let old = fs::read(cluster.folder(offline).join("host.pem")).unwrap();
+    let rotated = cluster.palisade(follower, &["cluster", "authority", "rotate"]);
     assert!(rotated.status.success(), "{rotated:?}");
-    let again = cluster.palisade(one, &["cluster", "authority", "rotate"]);
+    let again = cluster.palisade(follower, &["cluster", "authority", "rotate"]);
     assert_eq!(again.status.code(), Some(3), "{again:?}");
-    let second = second_authority(&cluster, one);
+    let second = second_authority(&cluster, follower);
     wait_until("two hosts have certificates of the new authority", || {
         // The leader decides by its own view, which lags a moment behind that of each host.
-        [leader, one]
+        [leader, follower]
             .iter()
             .all(|host| authority_of(&cluster, leader, *host) == second)
     });
-    let early = cluster.palisade(one, &["cluster", "authority", "retire"]);
+    let early = cluster.palisade(follower, &["cluster", "authority", "retire"]);
     assert_eq!(early.status.code(), Some(3), "{early:?}");
-    let said = String::from_utf8_lossy(&early.stderr).into_owned();
+    let errors = String::from_utf8_lossy(&early.stderr).into_owned();
     assert!(
-        said.contains(&format!("host{}", off + 1)),
-        "the lagging host is named: {said}"
+        errors.contains(&format!("host{}", offline + 1)),
+        "the lagging host is named: {errors}"
     );
     assert!(
-        !said.contains(&format!("host{}", one + 1)),
-        "no other host is named: {said}"
+        !errors.contains(&format!("host{}", follower + 1)),
+        "no other host is named: {errors}"
     );
 
     // The host returns, trusts the others through the old CA, and gets a new certificate.
-    let before = cluster.folder(off).with_file_name("before");
+    let old_folder = cluster.folder(offline).with_file_name("before");
     let copied = Command::new("/usr/bin/cp")
         .arg("-r")
-        .arg(cluster.folder(off))
-        .arg(&before)
+        .arg(cluster.folder(offline))
+        .arg(&old_folder)
         .status()
         .unwrap();
     assert!(copied.success());
-    cluster.restart(off);
+    cluster.restart(offline);
     wait_until("the third host has a new certificate", || {
-        authority_of(&cluster, leader, off) == second
+        authority_of(&cluster, leader, offline) == second
     });
-    assert_ne!(fs::read(cluster.folder(off).join("host.pem")).unwrap(), old);
+    assert_ne!(
+        fs::read(cluster.folder(offline).join("host.pem")).unwrap(),
+        old
+    );
     wait_until("hosts with a vote have the new authority's key", || {
         let keys: Vec<_> = (0..3)
             .map(|host| fs::read(cluster.folder(host).join("ca.key")).unwrap())
             .collect();
         keys.iter().all(|key| *key == keys[leader])
     });
-    let retired = cluster.palisade(one, &["cluster", "authority", "retire"]);
+    let retired = cluster.palisade(follower, &["cluster", "authority", "retire"]);
     assert!(retired.status.success(), "{retired:?}");
     wait_until("every host trusts only the new authority", || {
         (0..3).all(|host| {
@@ -97,35 +100,35 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     cluster.wait_until_whole();
 
     // A host with a certificate of the old CA is refused.
-    cluster.kill9(off);
+    cluster.kill9(offline);
     for file in ["host.pem", "host.key", "ca.pem"] {
-        fs::copy(before.join(file), cluster.folder(off).join(file)).unwrap();
+        fs::copy(old_folder.join(file), cluster.folder(offline).join(file)).unwrap();
     }
-    cluster.restart(off);
-    let arrival = format!("peer connected from={} ", off + 1);
+    cluster.restart(offline);
+    let arrival = format!("peer connected from={} ", offline + 1);
     let count = |host: usize| cluster.log(host).matches(&arrival).count();
-    let connected = [count(leader), count(one)];
+    let connected = [count(leader), count(follower)];
     wait_until("the refused host knows no leader", || {
         cluster
-            .status(off)
+            .status(offline)
             .is_some_and(|status| status["leader"].is_null())
     });
     wait_until("the others see it as inactive", || {
-        cluster.status_of(one, off)["status"] == "inactive"
+        cluster.status_of(follower, offline)["status"] == "inactive"
     });
     assert_eq!(
-        [count(leader), count(one)],
+        [count(leader), count(follower)],
         connected,
         "no host accepted its connection"
     );
 
     // A new host joins under the new CA.
-    let token = issue_token(&cluster, one);
+    let token = issue_token(&cluster, follower);
     let joined = cluster.join(&token, leader, "host4");
     assert!(joined.status.success(), "{joined:?}");
     cluster.restart(3);
     wait_until("the new host is a member", || {
-        authority_of(&cluster, one, 3) == second
+        authority_of(&cluster, follower, 3) == second
     });
 }
 
@@ -172,8 +175,8 @@ fn second_authority(cluster: &Cluster, host: usize) -> String {
 }
 
 /// The CA that signed a host's certificate, according to another host.
-fn authority_of(cluster: &Cluster, asked: usize, host: usize) -> String {
-    cluster.status_of(asked, host)["authority"]
+fn authority_of(cluster: &Cluster, observer: usize, host: usize) -> String {
+    cluster.status_of(observer, host)["authority"]
         .as_str()
         .unwrap_or_default()
         .to_owned()

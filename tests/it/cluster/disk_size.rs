@@ -44,12 +44,12 @@ fn spares(folder: &Path) -> usize {
 
 /// Counts each file by its length or by its blocks, whichever is more.
 fn bytes_of(path: &Path) -> u64 {
-    let found = fs::symlink_metadata(path).unwrap();
-    let entries = found
+    let metadata = fs::symlink_metadata(path).unwrap();
+    let entries = metadata
         .is_dir()
         .then(|| fs::read_dir(path).unwrap())
         .into_iter()
         .flatten();
-    let inside: u64 = entries.map(|entry| bytes_of(&entry.unwrap().path())).sum();
-    inside + found.len().max(found.blocks() * 512)
+    let children_bytes: u64 = entries.map(|entry| bytes_of(&entry.unwrap().path())).sum();
+    children_bytes + metadata.len().max(metadata.blocks() * 512)
 }

@@ -25,7 +25,7 @@ fn a_sensor_only_host_reports_and_changes_nothing() {
         cluster.dump(0).matches("HostKeyAnnounced").count() == 2
     });
     wait_until("it knows the leader", || cluster.leader(1).is_some());
-    for words in [
+    for command_line in [
         "cluster token add",
         "settings mode watch",
         "host remove 1",
@@ -34,8 +34,12 @@ fn a_sensor_only_host_reports_and_changes_nothing() {
         "allow 203.0.113.0/24",
         "block 203.0.113.9",
     ] {
-        let refused = cluster.palisade(1, &Vec::from_iter(words.split(' ')));
-        assert_eq!(refused.status.code(), Some(3), "{words}: {refused:?}");
+        let refused = cluster.palisade(1, &Vec::from_iter(command_line.split(' ')));
+        assert_eq!(
+            refused.status.code(),
+            Some(3),
+            "{command_line}: {refused:?}"
+        );
         assert!(
             String::from_utf8_lossy(&refused.stderr).contains("host 2 is sensor-only"),
             "{refused:?}"
@@ -109,12 +113,12 @@ fn a_witness_is_the_third_vote_and_never_has_the_authoritys_key() {
 fn a_join_token_comes_from_standard_input_or_a_file_and_an_argument_is_warned_of() {
     let cluster = Cluster::start(1);
     let file = cluster._folder.path().join("token");
-    for way in ["input", "file", "argument"] {
+    for token_source in ["input", "file", "argument"] {
         let token = issue_token(&cluster, 0);
         fs::write(&file, format!("{token}\r\n")).unwrap();
         chmod(&file, 0o600);
-        let mut join = join(&cluster, way);
-        match way {
+        let mut join = join(&cluster, token_source);
+        match token_source {
             "input" => join.stdin(File::open(&file).unwrap()),
             "file" => join.arg("--token-file").arg(&file),
             _ => join.args(["--token", &token]),
@@ -123,7 +127,7 @@ fn a_join_token_comes_from_standard_input_or_a_file_and_an_argument_is_warned_of
         assert!(joined.status.success(), "{joined:?}");
         assert_eq!(
             joined.stderr.starts_with(b"warning"),
-            way == "argument",
+            token_source == "argument",
             "{joined:?}"
         );
     }
@@ -141,7 +145,7 @@ fn a_joiner_gets_only_the_addresses_that_it_shows() {
         "--own-address",
         "127.0.0.9",
     ]);
-    let said = String::from_utf8(join.output().unwrap().stderr).unwrap();
+    let errors = String::from_utf8(join.output().unwrap().stderr).unwrap();
     let file = cluster._folder.path().join("host2/host.pem");
     let names = output_of(
         Command::new("openssl")
@@ -150,13 +154,13 @@ fn a_joiner_gets_only_the_addresses_that_it_shows() {
     );
     for foreign in ["203.0.113.8", "127.0.0.9"] {
         assert!(
-            said.contains(foreign) && !names.contains(foreign),
-            "{said}{names}"
+            errors.contains(foreign) && !names.contains(foreign),
+            "{errors}{names}"
         );
     }
     assert!(
-        !said.contains("127.0.0.1"),
-        "its main address is proven: {said}"
+        !errors.contains("127.0.0.1"),
+        "its main address is proven: {errors}"
     );
     assert_eq!(cluster.block(0, 8), 201);
 }
@@ -199,12 +203,15 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     );
     assert!(cluster.says(0, &["doctor"]).contains("good     secrets"));
 
-    let open = ["host.key", "ca.key", "palisade.toml", "data/metrics-token"];
-    for name in open.iter() {
+    let exposed_files = ["host.key", "ca.key", "palisade.toml", "data/metrics-token"];
+    for name in exposed_files.iter() {
         chmod(&cluster.folder(0).join(name), 0o644);
     }
     let doctor = cluster.says(0, &["doctor"]);
-    assert!(open.iter().all(|name| doctor.contains(name)), "{doctor}");
+    assert!(
+        exposed_files.iter().all(|name| doctor.contains(name)),
+        "{doctor}"
+    );
     wait_until("the host names them too", || {
         cluster.log(0).contains("chmod go= ")
     });
@@ -237,9 +244,9 @@ fn no_thread_can_dump_its_core_or_gain_privileges() {
     assert!(threads.len() > 3);
     for status in threads {
         assert_eq!(values(&status, "NoNewPrivs:"), "1");
-        let held = u64::from_str_radix(&values(&status, "CapPrm:"), 16).unwrap();
+        let capabilities = u64::from_str_radix(&values(&status, "CapPrm:"), 16).unwrap();
         assert_eq!(
-            held & NET_ADMIN_RAW_MODULES_AND_SYS_ADMIN,
+            capabilities & NET_ADMIN_RAW_MODULES_AND_SYS_ADMIN,
             0,
             "this host neither captures nor drops"
         );
@@ -251,14 +258,14 @@ fn a_url_with_a_password_enters_no_log_and_an_inside_webhook_is_warned_of() {
     let cluster = Cluster::start(1);
     let unused = free_address();
     let url = format!("https://user:hunter2@{unused}/list");
-    for words in [
+    for arguments in [
         &["feeds", "add", "t1", &url][..],
         &["settings", "webhook", &url],
     ] {
-        let said = cluster.says(0, words);
+        let printed = cluster.says(0, arguments);
         assert!(
-            said.contains("must not hold a user or password") && !said.contains("hunter2"),
-            "{said}"
+            printed.contains("must not hold a user or password") && !printed.contains("hunter2"),
+            "{printed}"
         );
     }
     assert!(!(cluster.dump(0) + &cluster.log(0)).contains("hunter2"));
@@ -282,12 +289,12 @@ fn panic_open_leaves_the_table_of_a_neighbour_alone() {
     let cluster = Cluster::start(1);
     let script =
         "nft add table inet palisade && \"$0\" panic-open --config \"$1\" && nft list tables";
-    let mut alone = Command::new("unshare");
-    alone
+    let mut isolated = Command::new("unshare");
+    isolated
         .args(["--net", "sh", "-c", script])
         .arg(binary())
         .arg(&cluster.hosts[0].configuration);
-    assert!(output_of(&mut alone).contains("table inet palisade"));
+    assert!(output_of(&mut isolated).contains("table inet palisade"));
 }
 
 fn join(cluster: &Cluster, name: &str) -> Command {

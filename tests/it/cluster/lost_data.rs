@@ -35,7 +35,7 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     cluster.kill9(leader);
     cluster.restart(lost);
     wait_until("the host is refused and exits", || {
-        cluster.ended(lost).is_some_and(|ended| !ended.success())
+        cluster.ended(lost).is_some_and(|status| !status.success())
     });
     assert!(
         cluster
@@ -56,13 +56,13 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     // The leader returns. The host without data is refused again.
     cluster.restart(leader);
     cluster.wait_for_leader(other);
-    let heard = cluster.log(lost).len();
+    let log_length = cluster.log(lost).len();
     cluster.restart(lost);
     wait_until("the host is refused again", || {
         cluster.ended(lost).is_some()
     });
     assert!(
-        cluster.log(lost)[heard..].contains("was created again"),
+        cluster.log(lost)[log_length..].contains("was created again"),
         "{}",
         cluster.log(lost)
     );
@@ -100,11 +100,11 @@ fn a_host_with_a_truncated_log_refuses_to_start() {
     for _ in 0..2 {
         cluster.restart(0);
         wait_until("the host exits", || {
-            cluster.ended(0).is_some_and(|ended| !ended.success())
+            cluster.ended(0).is_some_and(|status| !status.success())
         });
     }
-    let said = cluster.log(0);
-    for words in [
+    let log = cluster.log(0);
+    for phrase in [
         format!(
             "ends with entry {last}, but this host had applied entry {}",
             last.next()
@@ -112,7 +112,7 @@ fn a_host_with_a_truncated_log_refuses_to_start() {
         "the newest files of the log are missing".to_owned(),
         format!("delete {}/projections.sled", data.display()),
     ] {
-        assert_eq!(said.matches(&words).count(), 2, "{words}: {said}");
+        assert_eq!(log.matches(&phrase).count(), 2, "{phrase}: {log}");
     }
 
     // The remedy that the message names: continue without the missing entries.
@@ -127,15 +127,15 @@ fn save_checkpoint_ahead_of_log(data: &std::path::Path) -> LogIndex {
     let log = LogView::open(&StdDisk, data).unwrap();
     let last = log.history().wal().last().index;
     let mut folded = Folded::default();
-    let mut lost = None;
+    let mut last_envelope = None;
     for entry in log.entries(LogIndex::new(1)) {
         let entry = entry.unwrap();
         if let Some(envelope) = decode(&entry).unwrap() {
             folded.fold(entry.index, &envelope);
-            lost = Some(envelope);
+            last_envelope = Some(envelope);
         }
     }
-    folded.fold(last.next(), &lost.unwrap());
+    folded.fold(last.next(), &last_envelope.unwrap());
     let (mut checkpoints, _) = Checkpoints::open(data);
     checkpoints.save(&folded).unwrap();
     last

@@ -292,7 +292,7 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     let server = SmtpServer::start();
     let cluster = server.with_cluster(1);
     let [tls, starttls, plain] = server.ports;
-    for (port, encryption, password, code, words) in [
+    for (port, encryption, password, code, expected_text) in [
         (
             tls,
             "tls",
@@ -344,10 +344,12 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
                 .success()
         );
         let test = cluster.palisade(0, &["mail", "test", "--to", NOC]);
-        let said = String::from_utf8([test.stdout, test.stderr].concat()).unwrap();
+        let printed = String::from_utf8([test.stdout, test.stderr].concat()).unwrap();
         assert!(
-            test.status.code() == Some(code) && said.contains(words) && !said.contains("canary"),
-            "{said}"
+            test.status.code() == Some(code)
+                && printed.contains(expected_text)
+                && !printed.contains("canary"),
+            "{printed}"
         );
     }
     assert_eq!(server.mails_to(NOC, "Test Mail").len(), 3);
@@ -356,8 +358,11 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     cluster.run(0, "user add ana@example.net --role administrator --no-mail");
     let token = cluster.run(0, "token create script --user ana@example.net");
     let script = super::people::Caller::with_token(0, &token);
-    let inside = json!({ "host": "127.0.0.1", "port": plain, "encryption": "none", "from": NOC });
-    script.ask(&cluster, "PUT /mail/server", &inside).unwrap();
+    let internal_server =
+        json!({ "host": "127.0.0.1", "port": plain, "encryption": "none", "from": NOC });
+    script
+        .ask(&cluster, "PUT /mail/server", &internal_server)
+        .unwrap();
     let trial = script.ask(&cluster, "POST /mail/test", &json!({})).unwrap();
     assert_has(
         trial["error"].as_str().unwrap(),
@@ -374,7 +379,7 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
                 .as_array()
                 .unwrap()
                 .iter()
-                .filter(|candidate| candidate["path"] == "/api/v1/mail/test");
+                .filter(|record| record["path"] == "/api/v1/mail/test");
             let outcomes = Vec::from_iter(tests.map(|test| test["result"].as_str().unwrap()));
             outcomes == [["error"; 5].as_slice(), &["success"; 3]].concat()
         },
@@ -438,20 +443,26 @@ fn no_mail_is_lost_or_renamed_when_its_host_is_killed() {
     let rounds = std::env::var("PALISADE_KILL_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     let server = SmtpServer::start();
     let mut cluster = server.with_cluster(3);
-    for (moment, least) in [("hold-before", 1), ("hold-after", 2)] {
+    for (moment, min_copies) in [("hold-before", 1), ("hold-after", 2)] {
         let mut copies = Vec::new();
         for round in 0..rounds {
             let to = format!("{moment}-{round}@example.net");
             // In one round the others must take the mail over; in the rest the host returns and
             // gives it up.
-            kill_the_sender(&mut cluster, &server, moment, &to, round == 0 && least == 2);
+            kill_the_sender(
+                &mut cluster,
+                &server,
+                moment,
+                &to,
+                round == 0 && min_copies == 2,
+            );
             let mails = server.mails_to(&to, "Your Log-in Details");
             let versions: BTreeSet<String> = mails
                 .iter()
                 .map(|mail| mail["message-id"].to_string())
                 .collect();
             assert!(
-                least <= mails.len() && versions.len() == 1,
+                min_copies <= mails.len() && versions.len() == 1,
                 "{to}: {versions:?} in {} mails",
                 mails.len()
             );

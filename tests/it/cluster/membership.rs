@@ -69,17 +69,19 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
     });
 
     // Removed hosts stay out and report it, and the new leader accepts other hosts.
-    for gone in [leader, dead] {
-        cluster.restart(gone);
+    for removed_host in [leader, dead] {
+        cluster.restart(removed_host);
         wait_until("a removed host reports it", || {
-            reports_its_removal(&cluster, gone)
+            reports_its_removal(&cluster, removed_host)
         });
         assert!(
-            cluster.log(gone).contains("was removed from the cluster"),
+            cluster
+                .log(removed_host)
+                .contains("was removed from the cluster"),
             "{}",
-            cluster.log(gone)
+            cluster.log(removed_host)
         );
-        let refused = cluster.palisade(gone, &["unblock", "203.0.113.1"]);
+        let refused = cluster.palisade(removed_host, &["unblock", "203.0.113.1"]);
         assert_eq!(refused.status.code(), Some(4), "{refused:?}");
         assert!(
             String::from_utf8_lossy(&refused.stderr).contains("join again"),
@@ -96,8 +98,9 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
     let list = cluster.api(other).call("GET", "/blocks").unwrap().body;
     assert_eq!(list["total"], 3, "{list}");
     wait_until("the members are saved for a repair of the log", || {
-        let kept = std::fs::read_to_string(cluster.data(other).join("members")).unwrap_or_default();
-        let ids: Vec<&str> = kept
+        let saved_members =
+            std::fs::read_to_string(cluster.data(other).join("members")).unwrap_or_default();
+        let ids: Vec<&str> = saved_members
             .lines()
             .filter_map(|line| line.split(' ').next())
             .collect();
@@ -109,20 +112,20 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
 fn leadership_is_transferred_from_any_host_or_refused_with_a_reason() {
     let mut cluster = Cluster::start(4);
     let leader = cluster.wait_for_leader(0);
-    let [one, other] = [1, 2].map(|step| (leader + step) % 3);
-    for (asked, to) in [(one, other), (leader, one), (one, one)] {
-        let done = transfer(&cluster, asked, &(to + 1).to_string());
-        assert!(done.status.success(), "{done:?}");
+    let [first, other] = [1, 2].map(|step| (leader + step) % 3);
+    for (via, to) in [(first, other), (leader, first), (first, first)] {
+        let output = transfer(&cluster, via, &(to + 1).to_string());
+        assert!(output.status.success(), "{output:?}");
         wait_until("the host leads", || {
             (0..4).all(|host| cluster.leader(host) == Some(to))
         });
     }
     cluster.kill9(leader);
     wait_until("the others notice that a host is silent", || {
-        cluster.status_of(one, leader)["status"] != "active"
+        cluster.status_of(first, leader)["status"] != "active"
     });
     let silent = (leader + 1).to_string();
-    for (to, said) in [
+    for (to, expected_text) in [
         ("4", "no vote"),
         ("9", "does not belong"),
         ("x", "not the id or name"),
@@ -131,11 +134,11 @@ fn leadership_is_transferred_from_any_host_or_refused_with_a_reason() {
         let refused = transfer(&cluster, other, to);
         assert_ne!(refused.status.code(), Some(0), "{refused:?}");
         assert!(
-            String::from_utf8_lossy(&refused.stderr).contains(said),
+            String::from_utf8_lossy(&refused.stderr).contains(expected_text),
             "{refused:?}"
         );
     }
-    assert_eq!(cluster.leader(other), Some(one), "leadership stays");
+    assert_eq!(cluster.leader(other), Some(first), "leadership stays");
 }
 
 #[test]
@@ -176,14 +179,14 @@ fn join_tokens_are_revoked_and_survive_refused_joins() {
     let token = issue_token(&cluster, 0);
     let folder = cluster._folder.path().join("host2");
     let founder = cluster.hosts[0].config.cluster.listen.to_string();
-    for (address, code, said) in [
+    for (address, code, expected_text) in [
         ("0.0.0.0:7100", 2, "cannot be reached"),
         (&founder, 3, "peers reach host 1 (host1)"),
     ] {
         let refused = cluster.join_at(&token, 0, "host2", folder.clone(), address);
         assert_eq!(refused.status.code(), Some(code), "{refused:?}");
         assert!(
-            String::from_utf8_lossy(&refused.stderr).contains(said),
+            String::from_utf8_lossy(&refused.stderr).contains(expected_text),
             "{refused:?}"
         );
     }
@@ -269,8 +272,8 @@ pub(crate) fn issue_token(cluster: &Cluster, host: usize) -> String {
     String::from_utf8(issued.stdout).unwrap().trim().to_owned()
 }
 
-pub(super) fn remove(cluster: &Cluster, host: usize, gone: usize) -> Output {
-    cluster.palisade(host, &["host", "remove", &(gone + 1).to_string()])
+pub(super) fn remove(cluster: &Cluster, host: usize, removed_host: usize) -> Output {
+    cluster.palisade(host, &["host", "remove", &(removed_host + 1).to_string()])
 }
 
 fn reports_its_removal(cluster: &Cluster, host: usize) -> bool {

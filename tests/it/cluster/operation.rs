@@ -19,10 +19,10 @@ fn sigterm_stops_a_host_cleanly_and_a_restart_keeps_its_state() {
     let before = cluster.wait_for_one_state();
     let leader = cluster.wait_for_leader(0);
     for host in (0..3).map(|step| (leader + step) % 3) {
-        let ended = cluster.term(host);
+        let status = cluster.term(host);
         assert!(
-            ended.success(),
-            "host {host}: {ended}\n{}",
+            status.success(),
+            "host {host}: {status}\n{}",
             cluster.log(host)
         );
         assert!(
@@ -54,12 +54,12 @@ fn sigterm_stops_a_host_cleanly_and_a_restart_keeps_its_state() {
 fn a_second_process_on_a_data_directory_is_refused() {
     let cluster = Cluster::start(1);
     let second = cluster.serve(0).output().unwrap();
-    let said = String::from_utf8_lossy(&second.stderr).into_owned();
-    assert_eq!(second.status.code(), Some(1), "{said}");
+    let errors = String::from_utf8_lossy(&second.stderr).into_owned();
+    assert_eq!(second.status.code(), Some(1), "{errors}");
     let data = cluster.data(0).display().to_string();
     assert!(
-        said.contains(&data) && said.contains("another process"),
-        "{said}"
+        errors.contains(&data) && errors.contains("another process"),
+        "{errors}"
     );
     assert_eq!(cluster.block(0, 1), 201);
 }
@@ -76,8 +76,8 @@ fn every_host_passes_a_refusal_on_to_the_caller() {
             "{:?}",
             refused.body
         );
-        let said = refused.body["detail"].as_str().unwrap();
-        assert!(said.contains("203.0.113.7"), "{said}");
+        let detail = refused.body["detail"].as_str().unwrap();
+        assert!(detail.contains("203.0.113.7"), "{detail}");
         let unblocked = cluster.palisade(host, &["unblock", "203.0.113.7"]);
         assert_eq!(unblocked.status.code(), Some(3), "{unblocked:?}");
     }
@@ -87,11 +87,15 @@ fn every_host_passes_a_refusal_on_to_the_caller() {
 fn without_a_majority_writes_fail_and_reads_work() {
     let mut cluster = Cluster::start(3);
     let leader = cluster.wait_for_leader(0);
-    let left = (leader + 1) % 3;
+    let survivor = (leader + 1) % 3;
     cluster.kill9(leader);
     cluster.kill9((leader + 2) % 3);
     wait_until("the remaining host knows no leader", || {
-        cluster.palisade(left, &["cluster", "status"]).status.code() == Some(4)
+        cluster
+            .palisade(survivor, &["cluster", "status"])
+            .status
+            .code()
+            == Some(4)
     });
     let body = block_body(1);
     let request = Request {
@@ -100,7 +104,7 @@ fn without_a_majority_writes_fail_and_reads_work() {
         key: "alone",
         body: &body,
     };
-    let answer = cluster.api(left).send(&request).unwrap();
+    let answer = cluster.api(survivor).send(&request).unwrap();
     assert_eq!(
         (answer.status, &answer.body["code"]),
         (503, &json!("no_leader")),
@@ -109,13 +113,13 @@ fn without_a_majority_writes_fail_and_reads_work() {
     );
     assert_eq!(
         cluster
-            .palisade(left, &["block", "203.0.113.8"])
+            .palisade(survivor, &["block", "203.0.113.8"])
             .status
             .code(),
         Some(4)
     );
     assert_eq!(
-        cluster.api(left).call("GET", "/blocks").unwrap().status,
+        cluster.api(survivor).call("GET", "/blocks").unwrap().status,
         200,
         "reads still work"
     );
@@ -124,7 +128,7 @@ fn without_a_majority_writes_fail_and_reads_work() {
     cluster.restart(leader);
     let mut indices = Vec::new();
     wait_until("a majority accepts the command", || {
-        let answer = cluster.api(left).send(&request).unwrap();
+        let answer = cluster.api(survivor).send(&request).unwrap();
         indices.extend(answer.body["log_index"].as_u64());
         indices.len() >= 2
     });
@@ -137,33 +141,36 @@ fn without_a_majority_writes_fail_and_reads_work() {
 #[test]
 fn dead_hosts_are_shown_as_unknown_since_a_time() {
     let mut cluster = Cluster::start(3);
-    let left = cluster.wait_for_leader(0);
-    let dead = [(left + 1) % 3, (left + 2) % 3];
+    let survivor = cluster.wait_for_leader(0);
+    let dead = [(survivor + 1) % 3, (survivor + 2) % 3];
     for host in dead.iter() {
         cluster.kill9(*host);
     }
     for host in dead {
         wait_until(
             "the remaining host no longer vouches for the dead one",
-            || !cluster.status_of(left, host)["unknown_since"].is_null(),
+            || !cluster.status_of(survivor, host)["unknown_since"].is_null(),
         );
-        let row = cluster.status_of(left, host);
+        let row = cluster.status_of(survivor, host);
         assert!(
             row["last_heard_ms"].is_u64() && row["status"] != "active",
             "{row}"
         );
-        let status = cluster.palisade(left, &["cluster", "status"]);
-        let said = String::from_utf8(status.stdout).unwrap();
-        let line = said
+        let status = cluster.palisade(survivor, &["cluster", "status"]);
+        let printed = String::from_utf8(status.stdout).unwrap();
+        let line = printed
             .lines()
             .find(|line| line.starts_with(&format!("host{}: ", host + 1)))
             .unwrap();
         assert!(
             line.contains(": unknown since 20") && line.contains(" UTC, last heard "),
-            "{said}"
+            "{printed}"
         );
     }
-    assert_eq!(cluster.status_of(left, left)["unknown_since"], Value::Null);
+    assert_eq!(
+        cluster.status_of(survivor, survivor)["unknown_since"],
+        Value::Null
+    );
 }
 
 #[test]
@@ -180,14 +187,15 @@ fn a_wrong_configuration_is_refused_and_the_key_is_named() {
             "[sensor]\nplayback = \"gone.pcap\"",
         )
     });
-    for (host, said) in [
+    for (host, expected) in [
         (0, ["cluster.key", "key does not belong to the certificate"]),
         (1, ["sensor.playback", "gone.pcap is not there"]),
     ] {
         let refused = cluster.serve(host).output().unwrap();
         let log = String::from_utf8_lossy(&refused.stderr).into_owned();
         assert!(
-            refused.status.code() == Some(1) && said.iter().all(|said| log.contains(said)),
+            refused.status.code() == Some(1)
+                && expected.iter().all(|expected| log.contains(expected)),
             "{log}"
         );
     }
@@ -196,12 +204,12 @@ fn a_wrong_configuration_is_refused_and_the_key_is_named() {
 #[test]
 fn the_command_line_reports_what_a_block_does_and_shortens_an_allowance() {
     let cluster = Cluster::start(1);
-    let run = |words: &[&str]| {
-        let done = cluster.palisade(0, words);
-        let text = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
-        (done.status.code().unwrap(), text)
+    let run = |arguments: &[&str]| {
+        let output = cluster.palisade(0, arguments);
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        (output.status.code().unwrap(), text)
     };
-    let (code, said) = run(&[
+    let (code, printed) = run(&[
         "block",
         "203.0.113.9",
         "--for",
@@ -210,8 +218,8 @@ fn the_command_line_reports_what_a_block_does_and_shortens_an_allowance() {
         "called twice",
     ]);
     assert!(
-        code == 0 && said.contains("is blocked until") && !said.contains("only watches"),
-        "{said}"
+        code == 0 && printed.contains("is blocked until") && !printed.contains("only watches"),
+        "{printed}"
     );
     let (_, listed) = run(&["blocks"]);
     assert!(
@@ -219,17 +227,17 @@ fn the_command_line_reports_what_a_block_does_and_shortens_an_allowance() {
         "{listed}"
     );
     assert_eq!(run(&["settings", "mode", "watch"]).0, 0);
-    let (code, said) = run(&["block", "203.0.113.10"]);
+    let (code, printed) = run(&["block", "203.0.113.10"]);
     assert!(
-        code == 0 && said.contains("The cluster only watches: nothing is dropped"),
-        "{said}"
+        code == 0 && printed.contains("The cluster only watches: nothing is dropped"),
+        "{printed}"
     );
 
     assert_eq!(run(&["unblock", "203.0.113.9", "--allow-for", "1h"]).0, 0);
-    let (code, said) = run(&["block", "203.0.113.9"]);
+    let (code, printed) = run(&["block", "203.0.113.9"]);
     assert!(
-        code == 3 && said.contains("palisade allow remove"),
-        "{said}"
+        code == 3 && printed.contains("palisade allow remove"),
+        "{printed}"
     );
     assert_eq!(run(&["unblock", "203.0.113.9", "--allow-for", "1s"]).0, 0);
     wait_until("the allowance is over", || {
@@ -242,7 +250,7 @@ fn a_closed_pipe_ends_a_command_without_an_error() {
     let cluster = Cluster::start(1);
     let data = cluster.data(0).to_str().unwrap();
     let configuration = cluster.folder(0).join("palisade.toml");
-    for words in [
+    for arguments in [
         &["log", "dump", "--data", data][..],
         &["audit", "export", "--data", data],
         &[
@@ -254,15 +262,15 @@ fn a_closed_pipe_ends_a_command_without_an_error() {
     ] {
         let (reader, nobody_reads) = std::io::pipe().unwrap();
         drop(reader);
-        let ended = Command::new(binary())
-            .args(words)
+        let output = Command::new(binary())
+            .args(arguments)
             .stdout(nobody_reads)
             .stderr(Stdio::piped())
             .output()
             .unwrap();
         assert!(
-            ended.status.success() && ended.stderr.is_empty(),
-            "{words:?}: {ended:?}"
+            output.status.success() && output.stderr.is_empty(),
+            "{arguments:?}: {output:?}"
         );
     }
 }

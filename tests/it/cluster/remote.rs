@@ -13,7 +13,7 @@ use crate::wire_cluster::binary;
 #[test]
 fn commands_work_over_tls_with_a_token() {
     let (mut cluster, laptop) = start();
-    for (line, code, said) in [
+    for (line, code, expected_text) in [
         ("block 203.0.113.1", 0, "203.0.113.1"),
         ("explain 203.0.113.1", 0, ADA),
         ("explain 203.0.113.1 --at 2", 0, "not blocked"),
@@ -54,7 +54,7 @@ fn commands_work_over_tls_with_a_token() {
         ("token create another", 3, "refused"),
         ("token list", 0, "laptop"),
     ] {
-        laptop.check(line, code, said);
+        laptop.check(line, code, expected_text);
     }
     let join_token = laptop.check("cluster token add", 0, "");
     assert!(cluster.join(join_token.trim(), 0, "host2").status.success());
@@ -139,13 +139,13 @@ async fn a_local_command_follows_a_renewal_of_the_certificate() {
     let (cluster, _) = start();
     let other = Cluster::make(1);
     let mut config = cluster.hosts[0].config.clone();
-    let present = std::mem::replace(
+    let real_certificate = std::mem::replace(
         &mut config.cluster.certificate,
         other.folder(0).join("host.pem"),
     );
     let client = Client::new(&config).unwrap();
     fs::remove_file(&config.cluster.certificate).unwrap();
-    std::os::unix::fs::symlink(present, &config.cluster.certificate).unwrap();
+    std::os::unix::fs::symlink(real_certificate, &config.cluster.certificate).unwrap();
     assert_eq!(client.ask("GET", "/me", None).await.unwrap().status, 200);
 }
 
@@ -174,7 +174,7 @@ struct Laptop {
 
 impl Laptop {
     /// Checks a command's exit code and a part of its output. Returns its standard output.
-    fn check(&self, line: &str, code: i32, said: &str) -> String {
+    fn check(&self, line: &str, code: i32, expected_text: &str) -> String {
         let Self { server, ca, token } = self;
         let variables = [
             ("PALISADE_SERVER", server),
@@ -188,13 +188,13 @@ impl Laptop {
             .unwrap();
         let [out, errors] =
             [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-        let all = format!("{out}{errors}");
+        let printed = format!("{out}{errors}");
         assert!(
-            output.status.code() == Some(code) && all.contains(said),
-            "{line}: {}: {all}",
+            output.status.code() == Some(code) && printed.contains(expected_text),
+            "{line}: {}: {printed}",
             output.status
         );
-        assert!(!all.contains(token), "{line} shows the token");
+        assert!(!printed.contains(token), "{line} shows the token");
         out
     }
 }

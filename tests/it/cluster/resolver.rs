@@ -52,9 +52,9 @@ fn a_server_is_found_without_the_name_server_and_a_reload_asks_again() {
     cluster.restart_as(0, serve);
     cluster.wait_until_whole();
     let check = |expected: &str| {
-        let said = cluster.says(0, &["geo", "update"]);
-        assert!(said.contains(expected), "{expected}: {said}");
-        said
+        let printed = cluster.says(0, &["geo", "update"]);
+        assert!(printed.contains(expected), "{expected}: {printed}");
+        printed
     };
     check("the name does not resolve");
     let server = name_server("127.0.0.91");

@@ -65,13 +65,13 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
     };
     wait_until("the network is exempt", is_exempt);
     let log = cluster.log(0);
-    let named: Vec<_> = log
+    let restart_lines: Vec<_> = log
         .lines()
         .filter(|line| line.contains("needs a restart"))
         .collect();
     assert!(
-        matches!(named[..], [line] if line.contains("firewall.on_stop")),
-        "{named:?}"
+        matches!(restart_lines[..], [line] if line.contains("firewall.on_stop")),
+        "{restart_lines:?}"
     );
 
     fs::write(&cluster.hosts[0].configuration, "[console\n").unwrap();
@@ -151,13 +151,13 @@ fn a_rotated_log_file_is_continued_under_its_name() {
     let mut serve = cluster.serve(0);
     serve.arg("--log-file").arg(&file);
     cluster.restart_as(0, serve);
-    let has = |text| fs::read_to_string(&file).is_ok_and(|log| log.contains(text));
-    wait_until("the host serves", || has("serves"));
+    let log_contains = |text| fs::read_to_string(&file).is_ok_and(|log| log.contains(text));
+    wait_until("the host serves", || log_contains("serves"));
     fs::rename(&file, &rotated).unwrap();
     cluster.hang_up(0);
-    wait_until("the new file has the reload", || has("reloaded"));
+    wait_until("the new file has the reload", || log_contains("reloaded"));
     assert!(cluster.term(0).success());
-    assert!(has("stops") && !has("serves"));
+    assert!(log_contains("stops") && !log_contains("serves"));
     assert_eq!(cluster.log(0), "", "standard error stays empty");
 }
 
@@ -175,12 +175,12 @@ fn a_host_stops_in_order_when_its_terminal_closes() {
         .env("PROGRAM", binary())
         .stdin(Stdio::piped());
     cluster.restart_as(0, terminal);
-    let has = |text| fs::read_to_string(&file).is_ok_and(|log| log.contains(text));
-    wait_until("the host serves", || has("serves"));
+    let log_contains = |text| fs::read_to_string(&file).is_ok_and(|log| log.contains(text));
+    wait_until("the host serves", || log_contains("serves"));
     let lock = File::open(cluster.data(0).join("LOCK")).unwrap();
     cluster.kill9(0);
     wait_until("the host has ended", || lock.try_lock().is_ok());
-    assert!(has("stops") && !has("reloaded"));
+    assert!(log_contains("stops") && !log_contains("reloaded"));
 }
 
 #[test]
@@ -189,17 +189,17 @@ fn only_the_journal_gets_priorities() {
     let log = cluster.folder(0).join("journal");
     let first_line = |is_journal: bool| {
         let stream = File::create(&log).unwrap();
-        let found = stream.metadata().unwrap();
-        let named = format!(
+        let metadata = stream.metadata().unwrap();
+        let stream_id = format!(
             "{}:{}",
-            found.dev(),
-            if is_journal { found.ino() } else { 0 }
+            metadata.dev(),
+            if is_journal { metadata.ino() } else { 0 }
         );
         let mut serve = cluster.serve(0);
         assert!(
             !serve
                 .args(["--log", "=="])
-                .env("JOURNAL_STREAM", named)
+                .env("JOURNAL_STREAM", stream_id)
                 .stderr(stream)
                 .status()
                 .unwrap()
@@ -286,7 +286,7 @@ fn a_start_that_folds_the_log_asks_systemd_for_more_time() {
     cluster.restart_as(0, serve);
     let next_news = || {
         std::iter::repeat_with(|| notification(&supervisor))
-            .find(|said| said != ALIVE)
+            .find(|message| message != ALIVE)
             .unwrap()
     };
     let [_, second] = [(); 2].map(|()| next_news());
@@ -329,7 +329,7 @@ fn a_check_names_each_wrong_key_and_starts_nothing() {
         text.replace("\"host.key\"", "'ca.key'")
             + "[geo]\ndatabase = 'ca.pem'\n[syslog]\nserver = 'localhost'\nca = 'none.pem'\n"
     });
-    let said = cluster.says(0, &["check"]);
+    let printed = cluster.says(0, &["check"]);
     for expected in [
         "cluster.certificate and cluster.key: the key does not fit",
         "cluster.listen: 192.0.2.1 is not an address of this machine",
@@ -337,7 +337,7 @@ fn a_check_names_each_wrong_key_and_starts_nothing() {
         "bad      countries  geo.database",
         "bad      syslog     syslog.ca",
     ] {
-        assert!(said.contains(expected), "{expected}: {said}");
+        assert!(printed.contains(expected), "{expected}: {printed}");
     }
     assert_eq!(cluster.palisade(0, &["check"]).status.code(), Some(1));
     assert!(!cluster.data(0).exists());

@@ -24,14 +24,14 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
     wait_until("a host lists all three", || {
         listed(&cluster).matches("from 127.0.0.1").count() == 3
     });
-    let has = |cluster: &Cluster, words: &[&str]| {
+    let log_has = |cluster: &Cluster, words: &[&str]| {
         cluster
             .dump(1)
             .lines()
             .any(|line| words.iter().all(|word| line.contains(word)))
     };
     wait_until("the failure is recorded", || {
-        has(&cluster, &["SignInsFailed", "count=1", "127.0.0.1"])
+        log_has(&cluster, &["SignInsFailed", "count=1", "127.0.0.1"])
     });
     for outcome in ["wrong_password", "accepted"] {
         assert!(
@@ -51,16 +51,16 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
         r#"{"address":"203.0.113.1"}"#,
     );
     wait_until("the change names its session", || {
-        has(&cluster, &["ChangeRequested", id])
+        log_has(&cluster, &["ChangeRequested", id])
     });
 
-    let holds = |cluster: &Cluster, session: usize, host: usize| {
+    let is_accepted = |cluster: &Cluster, session: usize, host: usize| {
         send(cluster, host, "GET /api/v1/session", &sessions[session], "")
             .starts_with("HTTP/1.1 200")
     };
-    let is_open = |cluster: &Cluster, host: usize| holds(cluster, host, host);
+    let is_open = |cluster: &Cluster, host: usize| is_accepted(cluster, host, host);
     wait_until("every session holds on every host", || {
-        (0..9).all(|pair| holds(&cluster, pair / 3, pair % 3))
+        (0..9).all(|pair| is_accepted(&cluster, pair / 3, pair % 3))
     });
     let blocked = send(
         &cluster,
@@ -80,12 +80,14 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
         b"sessions ended: 1\n"
     );
     wait_until("every host refuses it", || {
-        (0..3).all(|host| !holds(&cluster, 0, host))
+        (0..3).all(|host| !is_accepted(&cluster, 0, host))
     });
     assert!(is_open(&cluster, 1) && is_open(&cluster, 2));
 
     cluster.kill9(2);
-    wait_until("a session outlives its host", || holds(&cluster, 2, 0));
+    wait_until("a session outlives its host", || {
+        is_accepted(&cluster, 2, 0)
+    });
     cluster.restart(2);
     wait_until("and holds there after a restart", || {
         cluster.leader(2).is_some() && is_open(&cluster, 2)
@@ -93,11 +95,11 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
     assert!(
         send(&cluster, 0, "DELETE /api/v1/session", &sessions[2], "").starts_with("HTTP/1.1 204")
     );
-    assert!(!holds(&cluster, 2, 0));
+    assert!(!is_accepted(&cluster, 2, 0));
     wait_until("signing out at one host ends it at the others", || {
         !is_open(&cluster, 2)
     });
-    assert!(!has(&cluster, &["SessionsEnded", "expired"]));
+    assert!(!log_has(&cluster, &["SessionsEnded", "expired"]));
     wait_until("all sessions are ended", || {
         cluster
             .palisade(0, &["user", "sign-out", "--all"])
@@ -125,9 +127,9 @@ pub(super) fn sign_in(cluster: &Cluster, host: usize) -> String {
 
 /// The headers of the session that this response opens.
 pub(super) fn headers_of(answer: &str) -> String {
-    let after = |mark: &str| {
+    let after = |prefix: &str| {
         answer
-            .split(mark)
+            .split(prefix)
             .nth(1)
             .unwrap()
             .split([';', '"'])

@@ -56,7 +56,7 @@ impl Machine {
             .spawn()
             .unwrap();
         // A refusal comes before the first question.
-        let _unread = setup.stdin.take().unwrap().write_all(answers.as_bytes());
+        let _ = setup.stdin.take().unwrap().write_all(answers.as_bytes());
         let output = setup.wait_with_output().unwrap();
         (
             output.status.code(),
@@ -97,21 +97,21 @@ fn names_in(folder: &Path) -> Vec<String> {
 fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
     let machine = Machine::new();
     let address = free_address();
-    let (code, said) = machine.ask("new\nproc1\n");
+    let (code, printed) = machine.ask("new\nproc1\n");
     assert!(
-        code == Some(2) && said.contains("the input ended"),
-        "{said}"
+        code == Some(2) && printed.contains("the input ended"),
+        "{printed}"
     );
-    let (code, said) = machine.ask(&"maybe\n".repeat(20));
+    let (code, printed) = machine.ask(&"maybe\n".repeat(20));
     assert!(
-        code == Some(2) && said.contains("10 wrong answers"),
-        "{said}"
+        code == Some(2) && printed.contains("10 wrong answers"),
+        "{printed}"
     );
 
-    let (code, said) = machine.ask(&format!(
+    let (code, printed) = machine.ask(&format!(
         "maybe\n\nProc 1\nproc1\nhere\n{address}\neth99\n\noffice\n192.0.2.0/24\n"
     ));
-    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(code, Some(0), "{printed}");
     for wrong in [
         "'maybe' is not",
         "'Proc 1' is not",
@@ -119,13 +119,13 @@ fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
         "'eth99' is not",
         "'office' is not",
     ] {
-        assert!(said.contains(wrong), "{wrong}: {said}");
+        assert!(printed.contains(wrong), "{wrong}: {printed}");
     }
     assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"]);
-    let (code, said) = machine.ask("");
+    let (code, printed) = machine.ask("");
     assert!(
-        code == Some(3) && said.contains("palisade.toml exists already"),
-        "{said}"
+        code == Some(3) && printed.contains("palisade.toml exists already"),
+        "{printed}"
     );
 
     let mut cluster = Cluster::make(0);
@@ -153,14 +153,14 @@ fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
     let token = issue_token(&cluster, 0);
     let via = cluster.hosts[0].config.cluster.listen;
     let address = free_address();
-    let nobody = free_address();
-    let (code, said) = machine.ask(&format!(
-        "join\nhost2\n{address}\n\n\n{nobody}\n{token}\n\n{via}\nJ1.x\n{token}\n"
+    let dead_address = free_address();
+    let (code, printed) = machine.ask(&format!(
+        "join\nhost2\n{address}\n\n\n{dead_address}\n{token}\n\n{via}\nJ1.x\n{token}\n"
     ));
-    assert!(code == Some(0) && said.contains("host 2: "), "{said}");
+    assert!(code == Some(0) && printed.contains("host 2: "), "{printed}");
     assert!(
-        said.contains(&format!("[{nobody}]")) && !said.contains(&token),
-        "{said}"
+        printed.contains(&format!("[{dead_address}]")) && !printed.contains(&token),
+        "{printed}"
     );
     machine.start_in(&mut cluster);
 }
@@ -168,8 +168,8 @@ fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
 #[test]
 fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
     let mut cluster = Cluster::start(1);
-    let said = cluster.says(0, &["cluster", "token", "add", "--hosts", "2"]);
-    let line = said.split('\'').nth(1).unwrap();
+    let printed = cluster.says(0, &["cluster", "token", "add", "--hosts", "2"]);
+    let line = printed.split('\'').nth(1).unwrap();
     let join = |machine: &Machine, name: &str| {
         let address = free_address().to_string();
         let port = free_address().port().to_string();
@@ -186,34 +186,34 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
     };
     let machines = [Machine::new(), Machine::new()];
     for (machine, name) in machines.iter().zip(["host2", "host3"]) {
-        let (code, said) = join(machine, name);
+        let (code, printed) = join(machine, name);
         assert!(
-            code == Some(0) && said.contains(r#""changed": true"#),
-            "{said}"
+            code == Some(0) && printed.contains(r#""changed": true"#),
+            "{printed}"
         );
         machine.start_in(&mut cluster);
-        let (code, said) = machine.with(&["--join", line, "--name", name]);
+        let (code, printed) = machine.with(&["--join", line, "--name", name]);
         assert!(
-            code == Some(0) && said.contains(r#""changed": false"#),
-            "{said}"
+            code == Some(0) && printed.contains(r#""changed": false"#),
+            "{printed}"
         );
         assert_eq!(machine.with(&["--name", "another"]).0, Some(3));
     }
     let late = Machine::new();
-    let (code, said) = join(&late, "host4");
+    let (code, printed) = join(&late, "host4");
     assert!(
-        code == Some(3) && said.contains("prints a new line"),
-        "{said}"
+        code == Some(3) && printed.contains("prints a new line"),
+        "{printed}"
     );
     assert_eq!(
         late.with(&["--new", "--name", "host4", "--address", "127.0.0.1"])
             .0,
         Some(0)
     );
-    let (code, said) = late.with(&["--join", line]);
+    let (code, printed) = late.with(&["--join", line]);
     assert!(
-        code == Some(3) && said.contains("not from its cluster"),
-        "{said}"
+        code == Some(3) && printed.contains("not from its cluster"),
+        "{printed}"
     );
 }
 
@@ -230,8 +230,8 @@ fn a_move_that_was_interrupted_is_finished_and_foreign_keys_stay() {
     assert_eq!(machine.with(&["--new"]).0, Some(3));
     assert_eq!(fs::read_to_string(&key).unwrap(), "of another host");
     fs::copy(machine.path("etc/new-host/host.key"), key).unwrap();
-    let (code, said) = machine.with(&["--new"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = machine.with(&["--new"]);
+    assert_eq!(code, Some(0), "{printed}");
     assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"]);
 }
 
@@ -244,15 +244,15 @@ fn a_host_that_has_run_moves_with_its_blocks_and_passwords() {
     let folder = cluster.folder(0);
     let config = cluster.hosts[0].configuration.clone();
     let adopt = || machine.setup(&config, &["--from", folder.to_str().unwrap()], "");
-    let (code, said) = adopt();
+    let (code, printed) = adopt();
     assert!(
-        code == Some(3) && said.contains("stop the host first"),
-        "{said}"
+        code == Some(3) && printed.contains("stop the host first"),
+        "{printed}"
     );
 
     assert!(cluster.term(0).success());
-    let (code, said) = adopt();
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = adopt();
+    assert_eq!(code, Some(0), "{printed}");
     assert_eq!(names_in(&folder), ["palisade.toml"]);
     assert_eq!(adopt().0, Some(3), "a second move changes nothing");
     cluster.configure(0, |text| text);
@@ -272,12 +272,12 @@ fn a_copied_folder_brings_the_files_that_it_names_and_leaves_others() {
     for name in ["company.pem", "notes.txt"] {
         fs::copy(folder.join("ca.pem"), folder.join(name)).unwrap();
     }
-    let (code, said) = machine.setup(
+    let (code, printed) = machine.setup(
         &machine.path("etc/palisade.toml"),
         &["--from", folder.to_str().unwrap()],
         "",
     );
-    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(code, Some(0), "{printed}");
     assert_eq!(
         names_in(&machine.path("etc")),
         ["company.pem", "palisade.toml"]

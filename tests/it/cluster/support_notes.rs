@@ -54,7 +54,7 @@ fn wrong_keys_times_and_accounts_open_nothing() {
         (["4h", "*"], "not the name of an account"),
     ] {
         let [time, user] = arguments;
-        let said = cluster.says(
+        let printed = cluster.says(
             0,
             &[
                 "support",
@@ -67,7 +67,7 @@ fn wrong_keys_times_and_accounts_open_nothing() {
                 user,
             ],
         );
-        assert!(said.contains(expected), "{said}");
+        assert!(printed.contains(expected), "{printed}");
     }
     assert!(!cluster.data(0).exists());
 }

@@ -77,14 +77,17 @@ fn block(cluster: &Cluster, host: usize, number: u8) {
     });
 }
 
-fn is_refused(cluster: &mut Cluster, why: &str) {
+fn is_refused(cluster: &mut Cluster, reason: &str) {
     let before = cluster.log(COPY).len();
     cluster.restart(COPY);
     wait_until("the copy exits", || {
-        cluster.ended(COPY).is_some_and(|ended| !ended.success())
+        cluster.ended(COPY).is_some_and(|status| !status.success())
     });
-    let said = &cluster.log(COPY)[before..];
-    assert!(said.contains(TWO_MACHINES) && said.contains(why), "{said}");
+    let new_log = &cluster.log(COPY)[before..];
+    assert!(
+        new_log.contains(TWO_MACHINES) && new_log.contains(reason),
+        "{new_log}"
+    );
 }
 
 fn goes_on(cluster: &Cluster, original: usize) {

@@ -145,9 +145,7 @@ fn a_thousand_customers_are_loaded_and_then_left_alone() {
         let address = |first: u32, number: u32| IpAddr::from(Ipv4Addr::from_bits(first + number));
         let sources = |number| address(0xac10_0000, number);
         let ten = |first, number: u32| {
-            Vec::from_iter(
-                (0..10).map(|candidate| only(address(first, 20 * number + 2 * candidate))),
-            )
+            Vec::from_iter((0..10).map(|index| only(address(first, 20 * number + 2 * index))))
         };
         let thousand = Vec::from_iter((0..1_000).map(|number| CustomerRules {
             systems: vec![only(address(0x0a00_0001, 2 * number))],

@@ -14,8 +14,8 @@ use super::{HOUR, NOW, allow, deny};
 const HISTORIES: u64 = 40;
 const CHANGES: usize = 40;
 
-fn one_of<'a>(prng: &mut Prng, of: &[&'a str]) -> &'a str {
-    of[prng.next_u64() as usize % of.len()]
+fn one_of<'a>(prng: &mut Prng, choices: &[&'a str]) -> &'a str {
+    choices[prng.next_u64() as usize % choices.len()]
 }
 
 fn random_change(prng: &mut Prng) -> Change {
@@ -82,8 +82,8 @@ fn exempt_addresses_get_through_after_any_changes() {
                 .unwrap();
             while firewall.step_countries().unwrap() != 0 {}
             let changes: Vec<Change> = (0..CHANGES).map(|_| random_change(&mut prng)).collect();
-            for some in changes.chunks(1 + prng.next_u64() as usize % CHANGES) {
-                firewall.apply(some, NOW).unwrap();
+            for batch in changes.chunks(1 + prng.next_u64() as usize % CHANGES) {
+                firewall.apply(batch, NOW).unwrap();
             }
             for address in exempt {
                 assert!(

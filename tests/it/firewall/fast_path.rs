@@ -607,11 +607,11 @@ const NETWORKS: [&str; 6] = [
 ];
 
 /// A pseudo-random change, which is also made to the desired state.
-fn change(draw: &mut Prng, desired: &mut Desired) -> Change {
-    let address = ip(SOURCES[draw.below(4) as usize]);
-    let net: IpNet = NETWORKS[draw.below(6) as usize].parse().unwrap();
+fn change(prng: &mut Prng, desired: &mut Desired) -> Change {
+    let address = ip(SOURCES[prng.below(4) as usize]);
+    let net: IpNet = NETWORKS[prng.below(6) as usize].parse().unwrap();
     let until = NOW.after(HOUR);
-    match draw.below(8) {
+    match prng.below(8) {
         0 => {
             desired.blocked.insert(address, until);
             Change::Block {
@@ -692,7 +692,7 @@ fn nftables_and_xdp_drop_the_same_packets_after_random_changes() {
     with_wire(TEST, |world| {
         world.connect_peer(TEST);
         let mut desired = Desired::default();
-        let mut draw = Prng(0x2545_f491_4f6c_dd1d);
+        let mut prng = Prng(0x2545_f491_4f6c_dd1d);
         let mut dropped = 0;
         for round in 0..30 {
             let layout = if round % 3 == 0 {
@@ -703,11 +703,11 @@ fn nftables_and_xdp_drop_the_same_packets_after_random_changes() {
             let mut firewall =
                 Firewall::open(layout.clone().with_fast_path(UseFastPath::Auto)).unwrap();
             firewall.converge(&desired, NOW).unwrap();
-            let changes: Vec<Change> = (0..=draw.below(4))
-                .map(|_| change(&mut draw, &mut desired))
+            let changes: Vec<Change> = (0..=prng.below(4))
+                .map(|_| change(&mut prng, &mut desired))
                 .collect();
             firewall.apply(&changes, NOW).unwrap();
-            let hard = [
+            let block_sets = [
                 "denied4",
                 "denied6",
                 "denied_nets4",
@@ -715,10 +715,10 @@ fn nftables_and_xdp_drop_the_same_packets_after_random_changes() {
                 "blocked6",
                 "provisional4",
             ];
-            let before = hard.map(reached_nftables);
-            let with_it = arrivals(world, &mut firewall);
+            let before = block_sets.map(reached_nftables);
+            let with_xdp = arrivals(world, &mut firewall);
             assert_eq!(
-                hard.map(reached_nftables),
+                block_sets.map(reached_nftables),
                 before,
                 "round {round}: {changes:?}: XDP drops first"
             );
@@ -727,7 +727,7 @@ fn nftables_and_xdp_drop_the_same_packets_after_random_changes() {
             let mut firewall = Firewall::open(layout).unwrap();
             assert_eq!(
                 arrivals(world, &mut firewall),
-                with_it,
+                with_xdp,
                 "round {round}: {changes:?}, {desired:?}"
             );
         }

@@ -131,7 +131,7 @@ fn a_million_feed_addresses_are_loaded_in_batches() {
         let mut firewall = open();
         let million = |step: u32| -> Vec<u32> {
             (0..1_000_000)
-                .map(|at| 0x0a4e_0000 + at * step)
+                .map(|index| 0x0a4e_0000 + index * step)
                 .chain([u32::MAX])
                 .collect()
         };

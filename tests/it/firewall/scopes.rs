@@ -452,9 +452,9 @@ fn fifty_thousand_country_ranges_are_loaded_and_replaced() {
             let mut longest = Duration::ZERO;
             loop {
                 let step = std::time::Instant::now();
-                let left = firewall.step_countries().unwrap();
+                let remaining = firewall.step_countries().unwrap();
                 longest = longest.max(step.elapsed());
-                if left == 0 {
+                if remaining == 0 {
                     break;
                 }
             }

@@ -85,11 +85,11 @@ fn outer(test: &str, wrapper: &[&str]) {
     let mut command = Command::new("unshare");
     command.args(["--net", "--"]).args(wrapper);
     let output = test_command(&mut command, test, "inner").output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
-    let complained = String::from_utf8_lossy(&output.stderr);
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
-        output.status.success() && said.contains(&format!("{DONE} {test}\n")),
-        "{test} failed in its namespace: {}\n{said}\n{complained}",
+        output.status.success() && stdout.contains(&format!("{DONE} {test}\n")),
+        "{test} failed in its namespace: {}\n{stdout}\n{stderr}",
         output.status
     );
 }
@@ -359,7 +359,7 @@ impl Peer {
 impl Drop for Peer {
     fn drop(&mut self) {
         drop(self.input.take());
-        let _ended = self.process.wait();
+        let _ = self.process.wait();
     }
 }
 

@@ -64,14 +64,14 @@ impl AlertFixture {
         let (mail, webhook) = thread_in(&lab.cluster.network, place, start)
             .join()
             .unwrap();
-        let site = Self {
+        let fixture = Self {
             lab,
             mail,
             webhook,
             folder,
         };
-        site.name_operator();
-        Some(site)
+        fixture.name_operator();
+        Some(fixture)
     }
 
     /// Sends the cluster's mails and incidents to the operator.
@@ -88,9 +88,9 @@ impl AlertFixture {
     }
 
     fn with_pools(test: &str, size: &str) -> Option<Self> {
-        let mut site = Self::bare(test)?;
-        site.lab.add_pools(size);
-        Some(site)
+        let mut fixture = Self::bare(test)?;
+        fixture.lab.add_pools(size);
+        Some(fixture)
     }
 
     fn run(&self, line: &str) -> String {
@@ -132,7 +132,7 @@ impl AlertFixture {
     /// The alert as the webhook received it, at its beginning or its end.
     fn posted(&self, expected: Expected<'_>, has_ended: bool) -> Option<Value> {
         let (kind, name) = expected;
-        let is_it = |alert: &Value| {
+        let is_expected = |alert: &Value| {
             alert["kind"] == kind
                 && (name.is_empty() || alert["subject"]["name"] == name)
                 && alert["ended_at"].is_string() == has_ended
@@ -142,7 +142,7 @@ impl AlertFixture {
             .into_iter()
             .rev()
             .map(|mut body| body["alert"].take())
-            .find(is_it)
+            .find(is_expected)
     }
 
     /// The kinds of the alerts about a subject that the webhook has got, without repeats.
@@ -168,14 +168,14 @@ impl AlertFixture {
         let has_table = |text: &str| {
             text.contains(&one_line(&alert["headline"])) && text.contains("Age of recovery point")
         };
-        let tells = |text: &String| {
+        let reports_it = |text: &String| {
             (text.contains(&sentence) || has_table(text))
                 && text.contains("This is over") == has_ended
         };
         mails
             .iter()
             .map(|mail| one_line(&mail["text"]))
-            .filter(tells)
+            .filter(reports_it)
             .count()
     }
 
@@ -215,11 +215,12 @@ impl AlertFixture {
     fn ends(&self, expected: &[Expected<'_>]) {
         for expected in expected {
             let alert = self.reaches_all(*expected, true);
-            let all = self.lab.rows("alerts --all");
+            let alerts = self.lab.rows("alerts --all");
             assert!(
-                all.iter()
+                alerts
+                    .iter()
                     .any(|row| row["id"] == alert["id"] && row["ended_at"].is_string()),
-                "{all:?}"
+                "{alerts:?}"
             );
         }
     }
@@ -231,10 +232,10 @@ impl AlertFixture {
         } else {
             "the beginning"
         };
-        let wait = |place: &str, reached: &dyn Fn() -> bool| {
+        let wait = |channel: &str, reached: &dyn Fn() -> bool| {
             wait_for(
                 DEADLINES,
-                &format!("{what} of {expected:?} reaches {place}"),
+                &format!("{what} of {expected:?} reaches {channel}"),
                 reached,
             );
         };

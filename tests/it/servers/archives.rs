@@ -133,12 +133,12 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
         2,
         too_large,
     );
-    let said = lab.run(&format!(
+    let output = lab.run(&format!(
         "server import {path}/first.tgz --as moved --memory 64M --disk 100M --isolated"
     ));
     assert!(
-        said.contains("keeps its name ens18") && said.contains("/gone: its owner 70000:"),
-        "{said}"
+        output.contains("keeps its name ens18") && output.contains("/gone: its owner 70000:"),
+        "{output}"
     );
     lab.refused(
         &format!("server import {path}/large.tar.zst --as moved --update"),
@@ -146,8 +146,8 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
         too_large,
     );
     assert!(
-        said.contains("set aside the mount of /boot/efi") && said.contains("stays stopped"),
-        "{said}"
+        output.contains("set aside the mount of /boot/efi") && output.contains("stays stopped"),
+        "{output}"
     );
     lab.refused(
         &format!("server import {path}/cut.tar --as moved --update"),
@@ -174,8 +174,11 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
     }
     let twin =
         format!("server add twin --image {path}/old.tar.zst --memory 64M --root-password-stdin");
-    let (code, said) = lab.attempt_with(Host1, &twin, "a long password of root\n");
-    assert!(code == 0 && said.contains("set twin --trunks on"), "{said}");
+    let (code, output) = lab.attempt_with(Host1, &twin, "a long password of root\n");
+    assert!(
+        code == 0 && output.contains("set twin --trunks on"),
+        "{output}"
+    );
     wait_until("the first-boot script has run", || {
         lab.file("bank-pbx", "ran").exists()
     });
@@ -268,34 +271,34 @@ fn check_with_tar(archive: &Path) {
 }
 
 fn a_damaged_archive_makes_no_server(lab: &Lab, archive: &Path) {
-    let whole = fs::read(archive).unwrap();
+    let intact = fs::read(archive).unwrap();
     let bad = archive.with_file_name("bad.tar.zst");
-    let changed_at = |place: usize| {
-        let mut bytes = whole.clone();
-        bytes[place] ^= 0x10;
+    let changed_at = |offset: usize| {
+        let mut bytes = intact.clone();
+        bytes[offset] ^= 0x10;
         bytes
     };
-    let half = whole.len() / 2;
-    let last = whole.len() - 1;
+    let half = intact.len() / 2;
+    let last = intact.len() - 1;
     for bytes in [
-        whole[..half].to_vec(),
-        whole[..last].to_vec(),
+        intact[..half].to_vec(),
+        intact[..last].to_vec(),
         changed_at(half),
         changed_at(last),
         b"text".to_vec(),
     ] {
         fs::write(&bad, bytes).unwrap();
-        let (code, said) = lab.attempt(
+        let (code, output) = lab.attempt(
             Host1,
             &format!("server import {} --as bad --isolated", bad.display()),
         );
-        println!("{said}");
+        println!("{output}");
         assert!(
             code != 0
                 && ["damaged", "cut", "export"]
                     .iter()
-                    .any(|word| said.contains(word)),
-            "{said}"
+                    .any(|word| output.contains(word)),
+            "{output}"
         );
         wait_until("no server is left of it", || {
             lab.names_at(Host1) == ["pbx1"]
@@ -350,8 +353,8 @@ fn a_new_cluster_adopts_pools_with_and_without_manifests() {
     lab.lose_disks(&DemoNamespace::HOSTS);
 
     lab.add_other_cluster(false);
-    let (code, said) = lab.attempt(ELSEWHERE, "storage adopt --path /var/empty/none");
-    assert!(code != 0 && said.contains("holds no pool"), "{said}");
+    let (code, output) = lab.attempt(ELSEWHERE, "storage adopt --path /var/empty/none");
+    assert!(code != 0 && output.contains("holds no pool"), "{output}");
     for _ in 0..2 {
         println!(
             "{}",

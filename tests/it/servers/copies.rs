@@ -81,10 +81,10 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         let run = lab.run("replication run offsite");
         assert!(run.contains(sync), "{run}");
     }
-    let shown = lab.run("replication show offsite");
+    let output = lab.run("replication show offsite");
     assert!(
-        !shown.contains("too little") && shown.contains(&format!("{ADDRESS},fd78::2")),
-        "{shown}"
+        !output.contains("too little") && output.contains(&format!("{ADDRESS},fd78::2")),
+        "{output}"
     );
     assert_eq!(
         kinds(&lab),
@@ -298,7 +298,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
 }
 
 fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
-    for (options, words) in [
+    for (options, message) in [
         ("--dataset valut", "dataset: 'valut' is no dataset"),
         (
             "--dataset vault --every 5h",
@@ -313,7 +313,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
             "vps: 'pbx9' is no virtual server",
         ),
     ] {
-        lab.refused(&format!("backup job add nightly {options}"), 2, words);
+        lab.refused(&format!("backup job add nightly {options}"), 2, message);
     }
 }
 

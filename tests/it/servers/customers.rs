@@ -58,7 +58,7 @@ fn guess(lab: &Lab, account: u32) {
         give_up: Duration::from_secs(1),
     };
     let target = format!("{OWN}:5060").parse().unwrap();
-    let words = Wordlist::Numbers {
+    let wordlist = Wordlist::Numbers {
         first: 1_000,
         digits: 4,
     };
@@ -66,7 +66,7 @@ fn guess(lab: &Lab, account: u32) {
         attack,
         target,
         account: account.to_string(),
-        wordlist: words,
+        wordlist,
         tool: Tool::Fpbx,
     };
     thread_in(&lab.cluster.network, Office, move || {
@@ -137,23 +137,23 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
     own_countries_and_lists_hold_at_the_own_server(&lab);
     guess_until_blocked(&lab);
     for has_xdp in [true, false] {
-        let early = |lab: &Lab| {
+        let dropped_by_xdp = |lab: &Lab| {
             lab.cluster
                 .dropped(Host1)
                 .saturating_sub(dropped_by_rules(&lab.cluster.rules(Host1)))
         };
         if has_xdp {
             wait_until("XDP drops the office", || {
-                !answers(&lab, OWN) && early(&lab) > 0
+                !answers(&lab, OWN) && dropped_by_xdp(&lab) > 0
             });
         } else {
-            let without =
+            let without_fast_path =
                 |text: String| text.replace("[firewall]\n", "[firewall]\nfast_path = \"off\"\n");
-            lab.cluster.reboot(Host1, without);
+            lab.cluster.reboot(Host1, without_fast_path);
             wait_until("the host is back", || {
                 lab.cluster.is_whole() && !answers(&lab, OWN)
             });
-            assert_eq!(early(&lab), 0);
+            assert_eq!(dropped_by_xdp(&lab), 0);
         }
         lab.run_at(Host2, &format!("unblock {} --customer bank", office()));
         wait_until("the own server answers", || answers(&lab, OWN));

@@ -202,8 +202,8 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
     lab.wait_until_it_runs("pbx", Host2);
     assert_eq!(lab.containers(Host1), 0);
 
-    let said = lab.run("host undrain host1");
-    assert!(said.contains("pbx has moved to host1\n"), "{said}");
+    let output = lab.run("host undrain host1");
+    assert!(output.contains("pbx has moved to host1\n"), "{output}");
     lab.wait_until_it_runs("pbx", Host1);
     let talk = thread_in(&lab.cluster.network, Office, || {
         Call::to_the_echo(100).hears_its_echo()
@@ -252,17 +252,17 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
             wait_until("the phone is known", || {
                 lab.server("pbx")["service"]["longest_registration_seconds"].is_u64()
             });
-            let said = lab.run(line);
+            let output = lab.run(line);
             let task = lab.newest_task(kind);
             assert_eq!(
-                said.contains("pbx: 1 of 1 phone is back\n"),
+                output.contains("pbx: 1 of 1 phone is back\n"),
                 kind == "move",
-                "{said:?} {task}"
+                "{output:?} {task}"
             );
             wait_until("the connection is reset, and was not closed before", || {
-                let heard = phone.read(&mut [0]).map_err(|error| error.kind());
-                assert!(heard.is_err(), "{heard:?}");
-                heard == Err(ErrorKind::ConnectionReset)
+                let read_result = phone.read(&mut [0]).map_err(|error| error.kind());
+                assert!(read_result.is_err(), "{read_result:?}");
+                read_result == Err(ErrorKind::ConnectionReset)
             });
             wait_until("the task has the count", || {
                 let task = lab.newest_task(kind);

@@ -36,17 +36,17 @@ impl Lab {
 }
 
 fn with_input(lab: &Lab, place: DemoNamespace, line: &str, input: &str) {
-    let (code, said) = lab.attempt_with(place, line, input);
-    assert_eq!(code, 0, "{said}");
+    let (code, output) = lab.attempt_with(place, line, input);
+    assert_eq!(code, 0, "{output}");
 }
 
 /// Runs a command that creates a VM, returns the VM's identity, and deletes the VM again.
 fn after(lab: &Lab, place: DemoNamespace, line: &str, name: &str) -> String {
     lab.run_at(place, line);
-    let found = lab.identity_at(place, name);
-    println!("after `{line}`:\n{found}");
+    let identity = lab.identity_at(place, name);
+    println!("after `{line}`:\n{identity}");
     lab.run_at(place, &format!("server remove {name} --yes"));
-    found
+    identity
 }
 
 #[test]

@@ -62,13 +62,17 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     let Some(lab) = Lab::start(test) else { return };
     let scratch = Scratch::new("inside");
     let archive = pack_image(scratch.path());
-    let here = scratch.path().display().to_string();
-    lab.refused(&format!("image add pbx {here}/cut.tar.gz"), 2, "cut short");
+    let folder = scratch.path().display().to_string();
+    lab.refused(
+        &format!("image add pbx {folder}/cut.tar.gz"),
+        2,
+        "cut short",
+    );
     lab.run(&format!("image add pbx {archive}"));
     lab.refused("server add pbx1 --image pbx", 2, "--ssh-key");
     fs::write(scratch.path().join("key"), format!("\u{feff}{KEY}\r\n")).unwrap();
     lab.run(&format!(
-        "server add pbx1 --image pbx --on host2 --ssh-key {here}/key --env GREETING=hello --grace 2"
+        "server add pbx1 --image pbx --on host2 --ssh-key {folder}/key --env GREETING=hello --grace 2"
     ));
     assert_eq!(
         lab.rows("image list")[0]["places"]
@@ -165,11 +169,11 @@ fn a_new_password_reaches_root_and_no_record(lab: &Lab) {
     );
 }
 
-fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here: &Path) {
-    fs::create_dir_all(here.join("conf/deep")).unwrap();
-    fs::write(here.join("conf/deep/ä b"), "text").unwrap();
-    let conf = here.join("conf");
-    let back = here.join("back");
+fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, folder: &Path) {
+    fs::create_dir_all(folder.join("conf/deep")).unwrap();
+    fs::write(folder.join("conf/deep/ä b"), "text").unwrap();
+    let conf = folder.join("conf");
+    let back = folder.join("back");
     lab.run_at(Host3, &format!("server cp {} pbx1:/tmp", conf.display()));
     lab.run_at(
         Host3,
@@ -188,20 +192,20 @@ fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here
         "pbx1",
         &format!(
             "ln -s /etc/passwd /tmp/own; ln -s {} /tmp/hosts",
-            here.join("key").display()
+            folder.join("key").display()
         ),
     );
     assert_eq!(
         lab.run("server cp pbx1:/tmp/own -"),
         "root:x:0:0::/root:/bin/sh\n"
     );
-    let before = fs::read_dir(here).unwrap().count();
+    let before = fs::read_dir(folder).unwrap().count();
     lab.refused(
-        &format!("server cp pbx1:/tmp/hosts {}/got", here.display()),
+        &format!("server cp pbx1:/tmp/hosts {}/got", folder.display()),
         3,
         "/tmp/hosts",
     );
-    assert_eq!(fs::read_dir(here).unwrap().count(), before);
+    assert_eq!(fs::read_dir(folder).unwrap().count(), before);
 }
 
 fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {

@@ -70,15 +70,15 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
         let other = if owner == Host1 { Host2 } else { Host1 };
         let line = prepare(&lab, task_name, owner, other);
         lab.settle();
-        let known = Vec::from_iter(tasks(&lab).iter().map(|task| task["id"].clone()));
+        let earlier_tasks = Vec::from_iter(tasks(&lab).iter().map(|task| task["id"].clone()));
         lab.run_at(Host3, &format!("{line} --no-wait"));
         // The defaults copy a server that is new or has moved, with a task of their own.
         let is_wanted = |task: &Value| {
-            !known.contains(&task["id"])
+            !earlier_tasks.contains(&task["id"])
                 && (task["kind"] == "replicate") == task_name.starts_with("server copy")
         };
         let task = |lab: &Lab| tasks(lab).into_iter().find(is_wanted);
-        let done = watch(&lab, is_wanted, step);
+        let steps_done = watch(&lab, is_wanted, step);
         let victim = if matches!(victim, Victim::Owner) {
             owner
         } else {
@@ -96,7 +96,7 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
             task(&lab).is_some_and(|task| task["state"] != "running")
         });
         println!(
-            "{line}: {victim} killed after {done} steps: {}",
+            "{line}: {victim} killed after {steps_done} steps: {}",
             task(&lab).unwrap()["state"]
         );
         check(&lab);
@@ -141,7 +141,7 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
 /// host. Returns the data of the last complete copy, and the new data.
 fn strike_inside_a_routine_copy(
     lab: &mut Lab,
-    strike: impl FnOnce(&mut Lab),
+    inject_fault: impl FnOnce(&mut Lab),
 ) -> (Vec<u8>, Vec<u8>) {
     // A scheduled round would copy half of the data.
     lab.run("replication pause default_copies");
@@ -154,7 +154,7 @@ fn strike_inside_a_routine_copy(
         newest_copy_of_noise(lab),
         fs::read(lab.file("pbx1", "noise")).unwrap(),
     );
-    let known = tasks(lab).len();
+    let task_count = tasks(lab).len();
     let points = point_ids(lab);
     lab.cluster.network.shape(Host2, SLOW_MBPS).unwrap();
     lab.run("replication run default_copies --no-wait");
@@ -162,8 +162,12 @@ fn strike_inside_a_routine_copy(
     wait_until("a part of the copy is at the target", || {
         spools(lab, Host2).any(|bytes| bytes > ARRIVED_BYTES)
     });
-    assert_eq!(tasks(lab).len(), known, "only a routine copy has no task");
-    strike(lab);
+    assert_eq!(
+        tasks(lab).len(),
+        task_count,
+        "only a routine copy has no task"
+    );
+    inject_fault(lab);
     assert_eq!(point_ids(lab), points, "the copy has ended before the kill");
     lab.cluster.network.shape(Host2, FAST_MBPS).unwrap();
     data
@@ -246,7 +250,7 @@ fn prepare(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) ->
 
 /// Waits until a task has done this many steps, and returns how many it has.
 pub(super) fn watch(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -> u64 {
-    let mut done = None;
+    let mut reached_task = None;
     wait_until("the job reaches its step", || {
         let tasks = lab.cluster.get(Host3, "/vps-tasks?per=5");
         let task = tasks["items"]
@@ -254,12 +258,12 @@ pub(super) fn watch(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -
             .into_iter()
             .flatten()
             .find(|task| is_wanted(task));
-        done = task
+        reached_task = task
             .filter(|task| task["state"] != "running" || Some(steps) <= task["steps_done"].as_u64())
             .cloned();
-        done.is_some()
+        reached_task.is_some()
     });
-    done.unwrap()["steps_done"].as_u64().unwrap()
+    reached_task.unwrap()["steps_done"].as_u64().unwrap()
 }
 
 /// Checks that every server runs once, on its host, and that the pools hold exactly what the log
@@ -280,10 +284,10 @@ fn check(lab: &Lab) {
         });
         wait_until("no spool is left", || spools(lab, place).next().is_none());
     }
-    for kept in lab.items("/deleted-vps") {
+    for deleted in lab.items("/deleted-vps") {
         lab.run(&format!(
             "server remove {} --purge",
-            kept["id"].as_str().unwrap()
+            deleted["id"].as_str().unwrap()
         ));
     }
     lab.wait_until_nothing_is_left_over();

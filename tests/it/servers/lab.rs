@@ -192,7 +192,7 @@ impl Lab {
             .args(["engines", "--user", "0", "--directory"])
             .arg(&directory);
         let socket = directory.join("orders.sock");
-        let _gone = fs::remove_file(&socket);
+        let _ = fs::remove_file(&socket);
         self.services.push((
             place,
             command.stdin(Stdio::null()).stderr(log).spawn().unwrap(),
@@ -246,25 +246,25 @@ impl Lab {
     /// Runs a command that must succeed. A command that found no leader had no effect, and is
     /// repeated.
     pub(crate) fn run_at(&self, place: DemoNamespace, line: &str) -> String {
-        let mut ended = (0, String::new());
+        let mut result = (0, String::new());
         wait_until("the cluster has a leader", || {
-            ended = self.attempt(place, line);
-            ended.0 != 4
+            result = self.attempt(place, line);
+            result.0 != 4
         });
-        assert_eq!(ended.0, 0, "`palisade {line}`: {}", ended.1);
-        ended.1
+        assert_eq!(result.0, 0, "`palisade {line}`: {}", result.1);
+        result.1
     }
 
     pub(crate) fn run(&self, line: &str) -> String {
         self.run_at(Host1, line)
     }
 
-    /// Runs a command that must end with this code and these words.
-    pub(super) fn refused(&self, line: &str, code: i32, words: &str) {
-        let ended = self.attempt(Host1, line);
+    /// Runs a command that must end with this code and print this message.
+    pub(super) fn refused(&self, line: &str, code: i32, message: &str) {
+        let result = self.attempt(Host1, line);
         assert!(
-            ended.0 == code && ended.1.contains(words),
-            "`palisade {line}`: {ended:?}"
+            result.0 == code && result.1.contains(message),
+            "`palisade {line}`: {result:?}"
         );
     }
 
@@ -304,7 +304,7 @@ impl Lab {
                 .as_array()
                 .unwrap()
                 .iter()
-                .filter(|candidate| candidate["unplugs"].is_boolean())
+                .filter(|host| host["unplugs"].is_boolean())
                 .count()
                 >= 2
         });
@@ -350,17 +350,17 @@ impl Lab {
             spread: Duration::ZERO,
         };
         let stop = Stop::new();
-        let (registered, heard) = std::sync::mpsc::channel();
-        let inside = stop.clone();
+        let (registered, reports) = std::sync::mpsc::channel();
+        let thread_stop = stop.clone();
         let phone = thread_in(&self.cluster.network, DemoNamespace::Office, move || {
-            office::run(&options, &inside, |stats| {
+            office::run(&options, &thread_stop, |stats| {
                 registered.send(stats.registered).unwrap_or_default()
             })
             .unwrap()
         });
         wait_until("a phone registers", || {
             stop.ask_for_report();
-            heard.try_recv() == Ok(1)
+            reports.try_recv() == Ok(1)
         });
         work();
         stop.end();
@@ -471,27 +471,27 @@ impl Lab {
     /// Waits until both pools hold the volumes and snapshots that the log names, and nothing else.
     pub(super) fn wait_until_nothing_is_left_over(&self) {
         self.settle();
-        let mut last = String::new();
+        let mut last_description = String::new();
         let mut is_tidy = |place: DemoNamespace| {
             let servers = self.items("/vps");
             let points = |server: &Value| {
                 self.items(&format!("/vps/{}/points", server["name"].as_str().unwrap()))
             };
             let points = Vec::from_iter(servers.iter().flat_map(points));
-            let here = servers
+            let local_rows = servers
                 .iter()
                 .chain(&points)
                 .filter(|row| row["host"]["name"] == place.name());
-            let named = BTreeSet::from_iter(here.map(|row| row["id"].as_str().unwrap()));
-            let held = self.subvolumes(place);
-            let is_tidy = held.len() == named.len()
-                && named
+            let in_log = BTreeSet::from_iter(local_rows.map(|row| row["id"].as_str().unwrap()));
+            let in_pool = self.subvolumes(place);
+            let is_tidy = in_pool.len() == in_log.len()
+                && in_log
                     .iter()
-                    .all(|id| held.iter().any(|path| path.contains(id)));
-            let found = format!("{place} holds {held:?}; the log names {named:?}");
-            if !is_tidy && found != last {
-                println!("{found}");
-                last = found;
+                    .all(|id| in_pool.iter().any(|path| path.contains(id)));
+            let description = format!("{place} holds {in_pool:?}; the log names {in_log:?}");
+            if !is_tidy && description != last_description {
+                println!("{description}");
+                last_description = description;
             }
             is_tidy
         };
@@ -542,8 +542,8 @@ impl Drop for Lab {
             }
         }
         for (_, service) in &mut self.services {
-            let _killed = service.kill();
-            let _waited = service.wait();
+            let _ = service.kill();
+            let _ = service.wait();
         }
     }
 }

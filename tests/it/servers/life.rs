@@ -23,7 +23,7 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
         requests: 200,
         give_up: Duration::from_secs(1),
     };
-    let words = Wordlist::Numbers {
+    let wordlist = Wordlist::Numbers {
         first: 1_000,
         digits: 4,
     };
@@ -31,7 +31,7 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
         attack,
         target,
         account: "101".to_owned(),
-        wordlist: words,
+        wordlist,
         tool: Tool::Fpbx,
     };
     let guess = move || guess::run(&options, &Stop::new()).unwrap();
@@ -139,9 +139,9 @@ fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: DemoNamespace) {
         (&server["state"], &server["host"]["name"]),
         (&"running".into(), &place.name().into())
     );
-    let [used, room] = ["referenced_bytes", "provisioned_bytes"]
+    let [used, provisioned] = ["referenced_bytes", "provisioned_bytes"]
         .map(|key| server["storage"][key].as_u64().unwrap());
-    assert!(1 << 20 < used && used < room, "{server}");
+    assert!(1 << 20 < used && used < provisioned, "{server}");
 }
 
 fn a_rename_changes_only_the_name_in_the_list(lab: &Lab) {

@@ -125,30 +125,30 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
             key: &name,
             body: &body,
         };
-        let mut ended = (0, String::new());
+        let mut results = (0, String::new());
         lab.cluster.network.handle(place).unwrap().enter().unwrap();
         start.wait();
         // A host that is busy or has no leader has done nothing, so the request is repeated.
         wait_until("the request is decided", || {
             let answer = lab.cluster.api(place).send(&request);
-            ended = answer
+            results = answer
                 .map(|answer| (answer.status, answer.body.to_string()))
                 .unwrap_or_default();
-            (200..500).contains(&ended.0) && ended.0 != 429
+            (200..500).contains(&results.0) && results.0 != 429
         });
-        ended
+        results
     };
-    let ended: Vec<_> = thread::scope(|scope| {
+    let results: Vec<_> = thread::scope(|scope| {
         let requests = Vec::from_iter((0..200).map(|number| scope.spawn(move || create(number))));
         requests
             .into_iter()
             .map(|request| request.join().unwrap())
             .collect()
     });
-    let refused = ended
+    let refused = results
         .iter()
-        .filter(|(_, said)| said.contains("quota of acme for servers is 7"));
-    assert_eq!(refused.count(), 193, "{ended:?}");
+        .filter(|(_, body)| body.contains("quota of acme for servers is 7"));
+    assert_eq!(refused.count(), 193, "{results:?}");
     lab.settle();
     assert_eq!(lab.rows("server list").len(), 7);
     lab.refused(
@@ -156,12 +156,12 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
         3,
         "quota of acme for servers is 7",
     );
-    let shown = lab.run("customer show acme");
+    let output = lab.run("customer show acme");
     assert!(
-        shown
+        output
             .lines()
             .any(|line| line.split_whitespace().eq(["servers", "7", "7"])),
-        "{shown}"
+        "{output}"
     );
 }
 

@@ -44,10 +44,10 @@ impl Machines {
         }
         lab.run("network add LAN 10.77.0.0/24 --bridge br0");
         let [disk, iso] = make_counter(folder.path());
-        let wrong = disk.with_file_name("wrong.ISO");
-        std::fs::rename(disk, &wrong).unwrap();
+        let not_an_iso = disk.with_file_name("wrong.ISO");
+        std::fs::rename(disk, &not_an_iso).unwrap();
         lab.refused(
-            &format!("image add wrong {}", wrong.display()),
+            &format!("image add wrong {}", not_an_iso.display()),
             2,
             "is no ISO",
         );
@@ -137,7 +137,7 @@ impl Machines {
     /// Disrupts the source or the target once a live move has done this many steps.
     fn suffer(&mut self, steps: u64, side: usize, disruption: Disruption) {
         let hosts = self.hosts();
-        let known = Vec::from_iter(
+        let earlier_tasks = Vec::from_iter(
             self.lab
                 .cluster
                 .items(Host3, "/vps-tasks")
@@ -148,8 +148,12 @@ impl Machines {
         wait_until("the host that was struck last is back", || {
             self.lab.attempt(Host3, &line).0 == 0
         });
-        let done = watch(&self.lab, |task| !known.contains(&task["id"]), steps);
-        if done == 2 {
+        let steps_done = watch(
+            &self.lab,
+            |task| !earlier_tasks.contains(&task["id"]),
+            steps,
+        );
+        if steps_done == 2 {
             wait_until("the target has a QEMU", || {
                 count(&self.folder(hosts[1])).is_some() || self.newest_task()["state"] != "running"
             });
@@ -175,7 +179,7 @@ impl Machines {
         self.lab.set_cable(hosts[side], "up");
         let task = self.newest_task();
         println!(
-            "{disruption:?} of {} after {done} steps: {} {}",
+            "{disruption:?} of {} after {steps_done} steps: {} {}",
             ["source", "target"][side],
             task["state"],
             task["problem"]["detail"]

@@ -69,14 +69,14 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
         assert!(metrics.contains(series), "{series} is not in\n{metrics}");
     }
     a_busy_process_is_shown_with_its_server(&lab);
-    let of_host = || {
+    let host_history = || {
         answer(&lab, "/hosts/host1/history")["items"]
             .as_array()
             .cloned()
             .unwrap_or_default()
     };
     wait_until("the host has a history", || {
-        of_host()
+        host_history()
             .iter()
             .any(|row| row["memory_bytes"].is_number() && row["disk_bytes"].is_number())
     });
@@ -86,13 +86,13 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
 
     // A stopped server uses no more CPU time, so these can only be the old metrics.
     lab.run("server stop pbx");
-    let used = |lab: &Lab| {
+    let cpu_history = |lab: &Lab| {
         let rows = history(lab)
             .into_iter()
             .filter(|row| row["cpu_percent"].is_number());
         Vec::from_iter(rows.map(|row| (row["at"].clone(), row["cpu_percent"].clone())))
     };
-    let before = used(&lab);
+    let before = cpu_history(&lab);
     assert!(!before.is_empty());
     lab.kill(Host1);
     assert_eq!(lab.attempt(Host3, "server history pbx").0, 1);
@@ -102,13 +102,13 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     let last = lab.rows_at(Host3, "host load host1").remove(0);
     assert!(last["processes"][0].is_object(), "{last}");
     lab.revive(Host1);
-    wait_until("the history is back", || used(&lab) == before);
+    wait_until("the history is back", || cpu_history(&lab) == before);
 
     lab.run("server move pbx --to host2");
     wait_until("the history has moved", || {
         [files(&lab, Host1), files(&lab, Host2)] == [0, 1]
     });
-    wait_until("the new host shows it", || used(&lab) == before);
+    wait_until("the new host shows it", || cpu_history(&lab) == before);
     lab.run("server remove pbx --purge");
     wait_until("the history is removed", || files(&lab, Host2) == 0);
 }
@@ -120,18 +120,18 @@ fn a_busy_process_is_shown_with_its_server(lab: &Lab) {
         .stdin(Stdio::null())
         .spawn()
         .unwrap();
-    let mut shown = Value::Null;
+    let mut host_load = Value::Null;
     wait_until("the process is among the busiest", || {
-        shown = load(lab);
+        host_load = load(lab);
         let is_ours =
             |process: &Value| process["server"]["name"] == "pbx" && process["name"] == "sh";
-        shown["processes"]
+        host_load["processes"]
             .as_array()
-            .is_some_and(|all| all.len() == 5 && all.iter().any(is_ours))
+            .is_some_and(|processes| processes.len() == 5 && processes.iter().any(is_ours))
     });
     assert!(
-        shown["cpu_percent"].as_f64() > Some(0.0) && shown["processors"].as_u64() > Some(0),
-        "{shown}"
+        host_load["cpu_percent"].as_f64() > Some(0.0) && host_load["processors"].as_u64() > Some(0),
+        "{host_load}"
     );
     assert!(lab.run("host load host1").contains("load average"));
     busy.kill().unwrap();

@@ -56,49 +56,50 @@ fn the_files_of_a_changing_machine_arrive_one_by_one_and_a_lost_disk_deletes_non
     };
     lab.start_engine_service(Host1, false);
     lab.run("storage init --loop 1G");
-    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(20, |typed| typed.parse().unwrap());
+    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(20, |text| text.parse().unwrap());
     let mut machine = Machine::new(seed);
     machine.change();
 
-    let first = "--memory 64M --isolated --exclude /usr --exclude /srv/backups/";
-    let (code, said) = machine.import(&lab, "--exclude /usr --dry-run --disk 4K --network nowhere");
+    let first_options = "--memory 64M --isolated --exclude /usr --exclude /srv/backups/";
+    let (code, output) =
+        machine.import(&lab, "--exclude /usr --dry-run --disk 4K --network nowhere");
     assert!(
-        code == 3 && said.contains("no network 'nowhere'") && said.contains("disk has"),
-        "{said}"
+        code == 3 && output.contains("no network 'nowhere'") && output.contains("disk has"),
+        "{output}"
     );
-    let (code, said) = machine.import(&lab, &format!("{first} --dry-run"));
-    let named = [
+    let (code, output) = machine.import(&lab, &format!("{first_options} --dry-run"));
+    let expected_lines = [
         "/srv/disk/calls: ",
         "/srv/jail: its file system",
         "/srv/backups, /usr: --exclude",
     ];
     assert!(
-        code == 0 && named.iter().all(|words| said.contains(words)),
-        "{said}"
+        code == 0 && expected_lines.iter().all(|phrase| output.contains(phrase)),
+        "{output}"
     );
     assert!(lab.items("/vps").is_empty());
 
-    let (_, said) = machine.import(&lab, first);
-    assert!(said.contains("brought"), "{said}");
+    let (_, output) = machine.import(&lab, first_options);
+    assert!(output.contains("brought"), "{output}");
     let copy = lab.file("moved", "");
     for pass in 1..=PASSES {
         machine.compare(&copy, &format!("seed {seed}, pass {pass}"));
         machine.change();
-        let (code, said) = machine.import(&lab, "--update --no-start");
-        assert_eq!(code, 0, "{said}");
+        let (code, output) = machine.import(&lab, "--update --no-start");
+        assert_eq!(code, 0, "{output}");
     }
     machine.compare(&copy, &format!("seed {seed}, last pass"));
     assert!(!copy.join("srv/backups").exists() && !copy.join("usr").exists());
 
     let voicemail = describe_all(&copy.join("srv/disk"), FIRST_ID);
     output_of(Command::new(machine.ssh()).args(["old", "umount /srv/disk"]));
-    let (code, said) = machine.import(&lab, "--update --no-start");
+    let (code, output) = machine.import(&lab, "--update --no-start");
     assert!(
-        code == 3 && said.contains("/srv/disk was a mount"),
-        "{said}"
+        code == 3 && output.contains("/srv/disk was a mount"),
+        "{output}"
     );
-    let (code, said) = machine.import(&lab, "--update --no-start --exclude /srv/disk");
-    assert_eq!(code, 0, "{said}");
+    let (code, output) = machine.import(&lab, "--update --no-start --exclude /srv/disk");
+    assert_eq!(code, 0, "{output}");
     assert_eq!(describe_all(&copy.join("srv/disk"), FIRST_ID), voicemail);
 }
 
@@ -170,12 +171,12 @@ impl Machine {
 
     fn compare(&self, copy: &Path, when: &str) {
         for top in TOPS {
-            let wanted = describe_all(&self.root.join(top), 0);
-            let found = describe_all(&copy.join(top), FIRST_ID);
-            for path in wanted.keys().chain(found.keys()) {
+            let original = describe_all(&self.root.join(top), 0);
+            let copied = describe_all(&copy.join(top), FIRST_ID);
+            for path in original.keys().chain(copied.keys()) {
                 assert_eq!(
-                    found.get(path),
-                    wanted.get(path),
+                    copied.get(path),
+                    original.get(path),
                     "{when}: {top}/{}",
                     path.display()
                 );
@@ -187,8 +188,8 @@ impl Machine {
         self.prng.next_u32() as usize % limit
     }
 
-    fn one_of<T: Clone>(&mut self, all: &[T]) -> T {
-        all[self.below(all.len())].clone()
+    fn one_of<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())].clone()
     }
 
     fn change(&mut self) {
@@ -229,16 +230,18 @@ impl Machine {
 
     /// `unused` is a free name on the same file system.
     fn alter(&mut self, path: &Path, unused: &Path) {
-        let state = path.symlink_metadata().unwrap();
-        let has_attributes = state.is_file() || state.is_dir();
+        let metadata = path.symlink_metadata().unwrap();
+        let has_attributes = metadata.is_file() || metadata.is_dir();
         match self.below(10) {
-            0 | 1 if state.is_dir() && !unused.starts_with(path) => {
+            0 | 1 if metadata.is_dir() && !unused.starts_with(path) => {
                 fs::rename(path, unused).unwrap()
             }
             // GNU tar makes a pipe of each name.
-            0 | 1 if state.is_file() || state.is_symlink() => fs::hard_link(path, unused).unwrap(),
+            0 | 1 if metadata.is_file() || metadata.is_symlink() => {
+                fs::hard_link(path, unused).unwrap()
+            }
             2 => {
-                if state.is_dir() {
+                if metadata.is_dir() {
                     fs::remove_dir_all(path)
                 } else {
                     fs::remove_file(path)
@@ -249,19 +252,19 @@ impl Machine {
                 }
             }
             3 => lchown(path, Some(self.one_of(&OWNERS)), Some(self.one_of(&OWNERS))).unwrap(),
-            4 if !state.is_symlink() => {
+            4 if !metadata.is_symlink() => {
                 fs::set_permissions(path, Permissions::from_mode(self.below(0o10_000) as u32))
                     .unwrap();
             }
             // Only the inode's ctime shows this change.
-            5 if state.is_file() => {
+            5 if metadata.is_file() => {
                 let file = File::options().write(true).open(path).unwrap();
                 file.write_all_at(&self.prng.next_u32().to_le_bytes(), 0)
                     .unwrap();
-                file.set_modified(state.modified().unwrap()).unwrap();
+                file.set_modified(metadata.modified().unwrap()).unwrap();
             }
             6 | 7 if has_attributes => {
-                let name = if state.is_dir() {
+                let name = if metadata.is_dir() {
                     self.one_of(&ACLS)
                 } else {
                     ACLS[0]
@@ -319,25 +322,25 @@ fn describe_all(top: &Path, first_id: u32) -> BTreeMap<PathBuf, String> {
     let mut first_names = BTreeMap::new();
     let mut described = BTreeMap::new();
     for path in paths_below(top) {
-        let state = path.symlink_metadata().unwrap();
+        let metadata = path.symlink_metadata().unwrap();
         let name = path.strip_prefix(top).unwrap().to_owned();
         let first_name = first_names
-            .entry((state.dev(), state.ino()))
+            .entry((metadata.dev(), metadata.ino()))
             .or_insert_with(|| name.clone());
-        let owner = [state.uid(), state.gid()].map(|id| id - first_id);
-        let mut mode = state.mode();
+        let owner = [metadata.uid(), metadata.gid()].map(|id| id - first_id);
+        let mut mode = metadata.mode();
         if owner.iter().any(|id| *id > 65_535) {
-            mode &= if state.is_dir() { !0o4000 } else { !0o6000 };
+            mode &= if metadata.is_dir() { !0o4000 } else { !0o6000 };
         }
         let owner = owner.map(|id| if id > 65_535 { NOBODY } else { id });
-        let contents = if state.is_file() {
+        let contents = if metadata.is_file() {
             fs::read(&path).unwrap()
         } else {
             Vec::new()
         };
         let data = Vec::from_iter(contents.iter().enumerate().filter(|(_, byte)| **byte != 0));
         let attributes = [ACLS[0], ACLS[1], NOTE].map(|name| attribute(&path, name, first_id));
-        let time = state.modified().unwrap();
+        let time = metadata.modified().unwrap();
         let target = fs::read_link(&path).ok();
         let length = contents.len();
         let text = format!(

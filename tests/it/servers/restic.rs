@@ -25,12 +25,13 @@ impl Lab {
         } else {
             " --without-state"
         };
-        let said = self.run(&format!(
+        let output = self.run(&format!(
             "backup dataset add cloud --host host2 --restic {options}{state}"
         ));
         self.run("backup job add nightly --dataset cloud");
         self.run("backup job pause nightly");
-        said.lines()
+        output
+            .lines()
             .next()
             .unwrap()
             .rsplit(' ')
@@ -118,10 +119,10 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
         "saved\n"
     );
     let line = format!("backup dataset add wrong --restic {repository} --password-stdin");
-    let (code, said) = lab.attempt_with(ELSEWHERE, &line, "not this one\n");
+    let (code, output) = lab.attempt_with(ELSEWHERE, &line, "not this one\n");
     assert!(
-        code != 0 && said.contains("password does not open"),
-        "{said}"
+        code != 0 && output.contains("password does not open"),
+        "{output}"
     );
     assert!(lab.rows_at(ELSEWHERE, "backup dataset list").is_empty());
 
@@ -138,10 +139,10 @@ fn recover(lab: &mut Lab, state: &Path) {
     );
     lab.run_at(ELSEWHERE, "network remove SPARE");
     lab.cluster.kill(ELSEWHERE);
-    let said = lab.run_at(ELSEWHERE, &line);
+    let output = lab.run_at(ELSEWHERE, &line);
     assert!(
-        said.contains("users: 1\n") && said.contains("switched off: job nightly"),
-        "{said}"
+        output.contains("users: 1\n") && output.contains("switched off: job nightly"),
+        "{output}"
     );
     assert!(
         lab.attempt(ELSEWHERE, &line)

@@ -99,10 +99,10 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     let memory = fs::read_to_string("/proc/meminfo").unwrap();
     let kib: u64 = memory.split_whitespace().nth(1).unwrap().parse().unwrap();
     lab.run(&format!("server set pbx1 --memory {}M", kib / 1024));
-    let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2");
+    let (code, output) = lab.attempt(Host1, "server move pbx1 --to host2");
     assert!(
-        code != 0 && said.contains("host host2 cannot run pbx1, so nothing was stopped"),
-        "{said}"
+        code != 0 && output.contains("host host2 cannot run pbx1, so nothing was stopped"),
+        "{output}"
     );
     assert_eq!(lab.server("pbx1")["since"], since);
     lab.run("server set pbx1 --memory 64M");
@@ -158,14 +158,14 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
     let script =
         "#!/bin/sh\nip route add 192.0.0.0/24 via 10.88.0.99\nexec /usr/bin/palisade registrar\n";
     fs::write(lab.file("pbx1", "etc/services.d/registrar"), script).unwrap();
-    let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2 --now");
+    let (code, output) = lab.attempt(Host1, "server move pbx1 --to host2 --now");
     assert!(
-        code == 1 && said.contains("pbx1 is not reached on host2, so it goes on at host1"),
-        "{said}"
+        code == 1 && output.contains("pbx1 is not reached on host2, so it goes on at host1"),
+        "{output}"
     );
     assert!(
-        said.contains("it answers no SIP from outside its subnet"),
-        "{said}"
+        output.contains("it answers no SIP from outside its subnet"),
+        "{output}"
     );
     wait_until("it runs at its source", || runs_on("host1"));
 
@@ -215,17 +215,20 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     let since = lab.server("pbx1")["since"].clone();
     let lost = delete_newest();
     // The host may also find the loss by itself before the command does.
-    let (code, said) = lab.attempt(
+    let (code, output) = lab.attempt(
         Host1,
         &format!("server takeover pbx1 --to host2 --point {lost}"),
     );
-    assert!(code != 0 && lab.server("pbx1")["since"] == since, "{said}");
+    assert!(
+        code != 0 && lab.server("pbx1")["since"] == since,
+        "{output}"
+    );
     assert_eq!(replicas(), *std::slice::from_ref(&oldest));
     lab.run("replication pause offsite");
-    let said = lab.run(&format!("server takeover pbx1 --to host2 --point {oldest}"));
+    let output = lab.run(&format!("server takeover pbx1 --to host2 --point {oldest}"));
     assert!(
-        said.contains("it has no recovery point until the job offsite runs"),
-        "{said}"
+        output.contains("it has no recovery point until the job offsite runs"),
+        "{output}"
     );
     let needs = attention(&lab);
     assert!(needs.contains("pbx1: it has no recovery point"), "{needs}");

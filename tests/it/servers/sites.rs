@@ -21,10 +21,10 @@ impl Lab {
         line: &str,
         input: &str,
     ) -> (i32, String) {
-        let (read, mut written) = std::io::pipe().unwrap();
-        written.write_all(input.as_bytes()).unwrap();
-        drop(written);
-        let output = self.command(place, line).stdin(read).output().unwrap();
+        let (reader, mut writer) = std::io::pipe().unwrap();
+        writer.write_all(input.as_bytes()).unwrap();
+        drop(writer);
+        let output = self.command(place, line).stdin(reader).output().unwrap();
         (
             output.status.code().unwrap(),
             String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
@@ -36,8 +36,8 @@ impl Lab {
     pub(super) fn pair(&self, policy: &str) -> String {
         let invitation =
             output_of(&mut self.command(ELSEWHERE, format!("site invite main {policy}").trim()));
-        let (code, said) = self.attempt_with(Host1, "site add offsite", &invitation);
-        assert_eq!(code, 0, "{said}");
+        let (code, output) = self.attempt_with(Host1, "site add offsite", &invitation);
+        assert_eq!(code, 0, "{output}");
         invitation
     }
 
@@ -73,8 +73,8 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
     lab.run("deny 203.0.113.9");
     let invitation = lab.add_site();
     assert_eq!(invitation.lines().count(), 1, "{invitation}");
-    let (code, said) = lab.attempt_with(Host2, "site add again", &invitation);
-    assert!(code != 0 && said.contains("was used already"), "{said}");
+    let (code, output) = lab.attempt_with(Host2, "site add again", &invitation);
+    assert!(code != 0 && output.contains("was used already"), "{output}");
 
     lab.run("replication add geo --to-site offsite --every 24h --no-measure");
     lab.run("replication pause geo");
@@ -111,10 +111,10 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
 fn take_over(lab: &Lab) {
     let line = "site takeover main pbx1 --i-know-the-source-is-off";
     assert_eq!(lab.attempt(ELSEWHERE, "site takeover main pbx1").0, 2);
-    let (code, said) = lab.attempt(ELSEWHERE, line);
+    let (code, output) = lab.attempt(ELSEWHERE, line);
     assert!(
-        code == 3 && said.contains("palisade site map main LAN --to"),
-        "{said}"
+        code == 3 && output.contains("palisade site map main LAN --to"),
+        "{output}"
     );
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
     lab.run_at(ELSEWHERE, line);

@@ -155,7 +155,7 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
 }
 
 fn create(lab: &Lab, store: &Store) {
-    let how = if store.is_machine {
+    let options = if store.is_machine {
         "--engine qemu --allow-emulation"
     } else {
         "--root-password-stdin"
@@ -163,12 +163,12 @@ fn create(lab: &Lab, store: &Store) {
     let grace = (120 * patience()).min(600);
     let mut command = lab.command(
         Host1,
-        &format!("server add pbx --address {PBX} --memory 512M --grace {grace} {how}"),
+        &format!("server add pbx --address {PBX} --memory 512M --grace {grace} {options}"),
     );
     command.arg("--image").arg(store.image());
-    let (password, mut typed) = std::io::pipe().unwrap();
-    typed.write_all(b"Vb7-kq2-Lm9x\n").unwrap();
-    drop(typed);
+    let (password, mut password_writer) = std::io::pipe().unwrap();
+    password_writer.write_all(b"Vb7-kq2-Lm9x\n").unwrap();
+    drop(password_writer);
     output_of(command.stdin(password));
 }
 

@@ -65,7 +65,7 @@ fn read_kernel(process: &Path) -> Option<([f64; 3], f64)> {
 
 /// The first process of the server's container.
 fn find_init(id: &str) -> Option<PathBuf> {
-    let has = |process: &Path, file, text: &dyn Fn(&str) -> bool| {
+    let file_matches = |process: &Path, file, text: &dyn Fn(&str) -> bool| {
         fs::read_to_string(process.join(file)).is_ok_and(|read| text(&read))
     };
     let is_first = |status: &str| {
@@ -73,12 +73,13 @@ fn find_init(id: &str) -> Option<PathBuf> {
             .lines()
             .any(|line| line.starts_with("NSpid:") && line.ends_with("\t1"))
     };
-    let mut all = fs::read_dir("/proc")
+    let mut processes = fs::read_dir("/proc")
         .unwrap()
         .flatten()
         .map(|entry| entry.path());
-    all.find(|process| {
-        has(process, "cgroup", &|groups| groups.contains(id)) && has(process, "status", &is_first)
+    processes.find(|process| {
+        file_matches(process, "cgroup", &|groups| groups.contains(id))
+            && file_matches(process, "status", &is_first)
     })
 }
 
@@ -87,9 +88,9 @@ fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
     let mut runs = BTreeMap::new();
     let mut times = [0.0; 2];
     let mut init = None;
-    let mut looked = Instant::now();
+    let mut last_poll = Instant::now();
     while until.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
-        let hours = std::mem::replace(&mut looked, Instant::now())
+        let hours = std::mem::replace(&mut last_poll, Instant::now())
             .elapsed()
             .as_secs_f64()
             / 3_600.0;
@@ -103,7 +104,7 @@ fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
             Some(process)
         });
     }
-    let sums = (0..COUNTED.len()).map(|place| runs.values().map(|run| run[place]).sum());
+    let sums = (0..COUNTED.len()).map(|index| runs.values().map(|run| run[index]).sum());
     COUNTED
         .into_iter()
         .zip(sums)

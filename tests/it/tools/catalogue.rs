@@ -80,34 +80,37 @@ pub(super) enum Expected {
 
 const fn row(
     tool: Tool,
-    over: &'static str,
+    transport: &'static str,
     line: &'static str,
     first: FirstVerdict,
-    most: Sanction,
+    strongest: Sanction,
 ) -> Row {
     Row {
         tool,
-        over,
+        over: transport,
         line,
-        expected: Expected::Attack { first, most },
+        expected: Expected::Attack {
+            first,
+            most: strongest,
+        },
     }
 }
 
 /// Password guesses whose nonces Kamailio also gives to other clients within the same second, so
 /// that the source may or may not be proven.
-const fn guess(tool: Tool, over: &'static str, line: &'static str, first: Rule) -> Row {
+const fn guess(tool: Tool, transport: &'static str, line: &'static str, first: Rule) -> Row {
     Row {
         tool,
-        over,
+        over: transport,
         line,
         expected: Expected::Guess { first },
     }
 }
 
-const fn honest(tool: Tool, over: &'static str, line: &'static str) -> Row {
+const fn honest(tool: Tool, transport: &'static str, line: &'static str) -> Row {
     Row {
         tool,
-        over,
+        over: transport,
         line,
         expected: Expected::Honest,
     }

@@ -45,10 +45,10 @@ impl Guest {
         ip(&["-n", &wire, "link", "set", &link, "addrgenmode", "none"]);
         ip(&["-n", &wire, "link", "set", &link, "master", "br0", "up"]);
         for step in ["set lo up", "set eth0 addrgenmode none", "set eth0 up"] {
-            let words = step.split(' ');
+            let arguments = step.split(' ');
             ip(&["-n", name, "link"]
                 .into_iter()
-                .chain(words)
+                .chain(arguments)
                 .collect::<Vec<_>>());
         }
         ip(&[
@@ -104,7 +104,7 @@ impl Guest {
 
 impl Drop for Guest {
     fn drop(&mut self) {
-        let _gone = Command::new("ip")
+        let _ = Command::new("ip")
             .args(["netns", "del", &self.name])
             .status();
     }
@@ -113,13 +113,13 @@ impl Drop for Guest {
 /// Adds routes to the guests on every host.
 pub(super) fn add_routes(network: &Namespaces) {
     for place in DemoNamespace::HOSTS {
-        for all in ["10.77.0.0/16", "fd77::/16"] {
+        for prefix in ["10.77.0.0/16", "fd77::/16"] {
             ip(&[
                 "-n",
                 &network.name(place),
                 "route",
                 "add",
-                all,
+                prefix,
                 "dev",
                 "eth0",
             ]);

@@ -64,22 +64,22 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
     let attackers: Vec<(Guest, &Row)> = attackers
         .map(|(digits, row)| (Guest::connect(&network, digits), row))
         .collect();
-    let people: Vec<&Row> = OFFICE.iter().filter(|row| toolbox.has(row.tool)).collect();
+    let office_rows: Vec<&Row> = OFFICE.iter().filter(|row| toolbox.has(row.tool)).collect();
 
     let _challenging = Kamailio::start(&network, DemoNamespace::Host1, Policy::ChallengeAsAsterisk);
     let _telling = Kamailio::start(&network, DemoNamespace::Host2, Policy::NotFound);
     let _names_and_files = names_and_files(&network, DemoNamespace::Host1, toolbox.folder.path());
     let mut recorder = Recorder::start(&network);
-    let runs = people.iter().map(|row| (&office, *row));
+    let runs = office_rows.iter().map(|row| (&office, *row));
     toolbox.run_all(runs.chain(attackers.iter().map(|(guest, row)| (guest, *row))));
-    let last = || {
+    let send_last_packet = || {
         UdpSocket::bind("10.77.0.13:0")
             .unwrap()
             .send_to(LAST, "10.77.0.12:9")
             .unwrap()
     };
     assert_eq!(
-        thread_in(&network, DemoNamespace::Host3, last)
+        thread_in(&network, DemoNamespace::Host3, send_last_packet)
             .join()
             .unwrap(),
         LAST.len()
@@ -87,29 +87,31 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
     let recording = recorder.finish(LAST);
 
     let verdicts = Verdicts::of(&recording);
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for (guest, row) in &attackers {
         let found = verdicts.on([guest.v4(), guest.v6()]);
         println!("{}", verdicts.line(row, &found));
-        wrong.extend(disagreement(row, &found));
+        failures.extend(disagreement(row, &found));
     }
-    let known: BTreeSet<IpAddr> = attackers
+    let attacker_addresses: BTreeSet<IpAddr> = attackers
         .iter()
         .flat_map(|(guest, _)| [guest.v4(), guest.v6()])
         .collect();
     let blamed = verdicts.found.iter().map(|found| found.source);
-    let honest = blamed
+    let false_positives = blamed
         .chain(verdicts.noted.iter().copied())
-        .filter(|source| !known.contains(source));
-    wrong.extend(honest.map(|source| format!("{source} belongs to the office, but is reported")));
-    assert_eq!(wrong, Vec::<String>::new());
+        .filter(|source| !attacker_addresses.contains(source));
+    failures.extend(
+        false_positives.map(|source| format!("{source} belongs to the office, but is reported")),
+    );
+    assert_eq!(failures, Vec::<String>::new());
     let sent = verdicts.sent_by([office.v4(), office.v6()], u64::MAX);
     println!(
         "the office: {} runs, {sent} packets, no verdict and no note",
-        people.len()
+        office_rows.len()
     );
     assert!(
-        people.len() < OFFICE.len() || sent > 100,
+        office_rows.len() < OFFICE.len() || sent > 100,
         "the office sent too few packets: {sent}"
     );
 }
@@ -181,21 +183,21 @@ impl Toolbox {
             .replace("{v4}", &guest.v4().to_string())
             .replace("{v6}", &guest.v6().to_string());
         let (first, rest) = line.split_once(' ').unwrap();
-        let here = self.folder.path();
+        let folder = self.folder.path();
         let mut command = match row.tool {
             Tool::Sipvicious | Tool::RenamedSipvicious => self.sipvicious(guest, row.tool, first),
-            Tool::Nmap | Tool::RenamedNmap => nmap(guest, row.tool, first, here),
+            Tool::Nmap | Tool::RenamedNmap => nmap(guest, row.tool, first, folder),
             Tool::Sipp => {
-                let mut sipp = guest.run("sipp", here);
+                let mut sipp = guest.run("sipp", folder);
                 // Some machines allow fewer open files than SIPp's default.
                 sipp.args(["-nostdin", "-max_socket", "1000", "-sf"])
                     .arg(format!("{SCENARIOS}/{first}.xml"));
                 sipp
             }
             Tool::TftpClient => {
-                let mut tftp = guest.run("tftp", here);
+                let mut tftp = guest.run("tftp", folder);
                 tftp.args(["-m", "binary", first])
-                    .stdin(File::open(here.join(rest)).unwrap());
+                    .stdin(File::open(folder.join(rest)).unwrap());
                 tftp
             }
             Tool::Dig | Tool::Dnsperf => {
@@ -204,9 +206,9 @@ impl Toolbox {
                 } else {
                     "dnsperf"
                 };
-                let mut asker = guest.run(program, here);
-                asker.arg(first);
-                asker
+                let mut client = guest.run(program, folder);
+                client.arg(first);
+                client
             }
         };
         if row.tool == Tool::TftpClient {
@@ -218,15 +220,18 @@ impl Toolbox {
 
     fn sipvicious(&self, guest: &Guest, tool: Tool, program: &str) -> Command {
         let installed = self.sipvicious.as_ref().unwrap();
-        let here = self.folder.path();
+        let folder = self.folder.path();
         let mut command = if tool == Tool::Sipvicious {
-            guest.run(installed.folder.join(format!("sipvicious_{program}")), here)
+            guest.run(
+                installed.folder.join(format!("sipvicious_{program}")),
+                folder,
+            )
         } else {
-            let mut python = guest.run(installed.folder.join("python"), here);
+            let mut python = guest.run(installed.folder.join("python"), folder);
             python.args([RENAMED, program]);
             python
         };
-        command.env("HOME", here);
+        command.env("HOME", folder);
         command
     }
 
@@ -311,13 +316,13 @@ impl Toolbox {
             "random",
             numbered(1_000, &|number| format!("x{number}.example.net A")),
         );
-        let asked = [
+        let queries = [
             "pbx.example.net A",
             "pbx.example.net AAAA",
             "_sip._udp.example.net SRV",
             "example.net ANY",
         ];
-        write("names", asked.map(str::to_owned).to_vec());
+        write("names", queries.map(str::to_owned).to_vec());
         let files = self.folder.path().join("files");
         fs::create_dir(&files).unwrap();
         for number in 0..40 {
@@ -343,10 +348,10 @@ impl Toolbox {
     }
 }
 
-fn nmap(guest: &Guest, tool: Tool, script: &str, here: &Path) -> Command {
-    let mut nmap = guest.run("nmap", here);
+fn nmap(guest: &Guest, tool: Tool, script: &str, folder: &Path) -> Command {
+    let mut nmap = guest.run("nmap", folder);
     if tool == Tool::RenamedNmap {
-        nmap.arg("--datadir").arg(here.join("nmap"));
+        nmap.arg("--datadir").arg(folder.join("nmap"));
     }
     let arguments =
         "userdb=users,passdb=passwords,sip-enum-users.minext=995,sip-enum-users.maxext=1020";
@@ -371,18 +376,18 @@ fn finish(command: &mut Command, row: &Row) {
         stdout,
         stderr,
     } = command.output().unwrap();
-    let tells_findings = matches!(
+    let exit_code_shows_findings = matches!(
         row.tool,
         Tool::Sipvicious | Tool::RenamedSipvicious | Tool::TftpClient
     );
-    let is_good =
-        status.success() || tells_findings && status.code().is_some_and(|code| code < 100);
-    let said = [stdout, stderr]
-        .map(|said| String::from_utf8_lossy(&said).into_owned())
+    let is_good = status.success()
+        || exit_code_shows_findings && status.code().is_some_and(|code| code < 100);
+    let output = [stdout, stderr]
+        .map(|output| String::from_utf8_lossy(&output).into_owned())
         .concat();
     assert!(
-        is_good && !said.contains("Traceback"),
-        "{} {}: {status}: {said}",
+        is_good && !output.contains("Traceback"),
+        "{} {}: {status}: {output}",
         row.tool.name(),
         row.line
     );

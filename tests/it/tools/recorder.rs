@@ -73,10 +73,10 @@ impl Recorder {
     }
 
     fn stop(&mut self) {
-        let _asked = Command::new("kill")
+        let _ = Command::new("kill")
             .arg(self.child.id().to_string())
             .status();
-        let _ended = self.child.wait();
+        let _ = self.child.wait();
     }
 }
 

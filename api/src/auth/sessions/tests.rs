@@ -66,12 +66,12 @@ fn a_session_ends_after_an_hour_without_use() {
 fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes() {
     let (mut sessions, start) = with_one();
     let mut reports = 0;
-    for passed in (1..720).map(|minutes| SECOND * 60 * minutes) {
+    for elapsed in (1..720).map(|minutes| SECOND * 60 * minutes) {
         assert!(
             sessions
-                .touch(id(0), DAWN.after(passed), start + passed)
+                .touch(id(0), DAWN.after(elapsed), start + elapsed)
                 .is_some(),
-            "{passed:?}"
+            "{elapsed:?}"
         );
         reports += sessions.take_used().len();
     }
@@ -86,8 +86,8 @@ fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes
 #[test]
 fn a_session_of_the_log_has_the_time_that_is_left_of_it_and_stays_ended() {
     let now = Instant::now();
-    let resumes = |sessions: &mut Sessions, [used, passed]: [u32; 2]| {
-        let [used_at, clock] = [used, passed].map(|minutes| DAWN.after(SECOND * 60 * minutes));
+    let resumes = |sessions: &mut Sessions, [used, elapsed]: [u32; 2]| {
+        let [used_at, clock] = [used, elapsed].map(|minutes| DAWN.after(SECOND * 60 * minutes));
         let logged = LoginSession::of_log(
             CredentialKind::Session,
             record(0, HostId::new(2)),

@@ -43,7 +43,7 @@ impl ComputeView<'_> {
         });
         let unseen = Service::default();
         let systems = external.iter().map(|network| {
-            let seen = self
+            let reported = self
                 .health
                 .iter()
                 .filter_map(|(_, report)| report.systems.get(network));
@@ -54,7 +54,7 @@ impl ComputeView<'_> {
                     service.phones,
                 )
             };
-            seen.max_by_key(rank).unwrap_or(&unseen)
+            reported.max_by_key(rank).unwrap_or(&unseen)
         });
         let open = self
             .views
@@ -80,6 +80,7 @@ const fn exceeds(part: u64, percent: u64, whole: u64) -> bool {
     whole * percent < part * 100
 }
 
+/// Rates whether phones work. `Yes` needs evidence: registered phones, or calls they have made.
 fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
     let count = |state: ServiceState| {
         external
@@ -104,19 +105,17 @@ fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
     let is_troubled = exceeds((failing + cut_off) as u64, TROUBLED_PERCENT, systems as u64)
         || exceeds(health.bad_calls, BAD_CALLS_PERCENT, health.recent_calls)
         || exceeds(refused, REFUSED_PERCENT, registered);
-    match () {
-        () if systems == 0 => Answer::Nothing,
-        () if (down + failing > 0 && answering + unchecked == 0)
-            || (refused > 0 && registered == 0) =>
-        {
-            Answer::No
-        }
-        () if down > 0 || is_troubled => Answer::NotAll,
-        // Phones that are registered, or calls that they have made, are the evidence.
-        () if answering == 0 || registered + health.calls + health.recent_calls == 0 => {
-            Answer::Unknown
-        }
-        () => Answer::Yes,
+    if systems == 0 {
+        Answer::Nothing
+    } else if (down + failing > 0 && answering + unchecked == 0) || (refused > 0 && registered == 0)
+    {
+        Answer::No
+    } else if down > 0 || is_troubled {
+        Answer::NotAll
+    } else if answering == 0 || registered + health.calls + health.recent_calls == 0 {
+        Answer::Unknown
+    } else {
+        Answer::Yes
     }
 }
 
@@ -128,38 +127,48 @@ fn hosts(
         ..
     }: &Overview,
 ) -> Answer {
-    match () {
-        () if health.servers == 0 => Answer::Nothing,
-        () if *survives => Answer::Yes,
-        () if hosts.iter().any(|host| host.no_copy > 0) => Answer::No,
-        () => Answer::NotYet,
+    if health.servers == 0 {
+        Answer::Nothing
+    } else if *survives {
+        Answer::Yes
+    } else if hosts.iter().any(|host| host.no_copy > 0) {
+        Answer::No
+    } else {
+        Answer::NotYet
     }
 }
 
 fn backups(Overview { backups, gaps, .. }: &Overview) -> Answer {
     let has_failed = gaps.iter().any(|gap| gap.kind == Gap::ProofFailed);
-    match () {
-        () if backups.ok && backups.fresh == 0 => Answer::Nothing,
-        () if backups.ok && backups.proven == 0 => Answer::Unknown,
-        () if backups.ok => Answer::Yes,
-        () if backups.no_backup + backups.late == 0 && !has_failed => Answer::NotYet,
-        () if backups.fresh > 0 => Answer::NotAll,
-        () => Answer::No,
+    if backups.ok && backups.fresh == 0 {
+        Answer::Nothing
+    } else if backups.ok && backups.proven == 0 {
+        Answer::Unknown
+    } else if backups.ok {
+        Answer::Yes
+    } else if backups.no_backup + backups.late == 0 && !has_failed {
+        Answer::NotYet
+    } else if backups.fresh > 0 {
+        Answer::NotAll
+    } else {
+        Answer::No
     }
 }
 
 fn alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
-    match () {
-        () if alerts.ok && alerts.waiting > 0 => Answer::NotAll,
-        () if alerts.ok => Answer::Yes,
-        () if alerts.waiting > 0 => Answer::No,
-        () if gaps
-            .iter()
-            .any(|gap| matches!(gap.kind, Gap::MailUnproven | Gap::WebhookUnproven)) =>
-        {
-            Answer::Unknown
-        }
-        () => Answer::No,
+    if alerts.ok && alerts.waiting > 0 {
+        Answer::NotAll
+    } else if alerts.ok {
+        Answer::Yes
+    } else if alerts.waiting > 0 {
+        Answer::No
+    } else if gaps
+        .iter()
+        .any(|gap| matches!(gap.kind, Gap::MailUnproven | Gap::WebhookUnproven))
+    {
+        Answer::Unknown
+    } else {
+        Answer::No
     }
 }
 

@@ -47,23 +47,23 @@ fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchR
 impl ComputeView<'_> {
     fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
         let task = self.compute.update_in(batch, subject.id)?;
-        let at_work = batch
+        let running_task = batch
             .items
             .get(&subject.id)?
             .task
             .and_then(|id| self.compute.task(id));
-        let at_work = at_work.filter(|task| task.end.is_none());
+        let running_task = running_task.filter(|task| task.end.is_none());
         let run = task.command_run();
-        let is_kept = self.compute.snapshot_before(task).is_some();
+        let has_snapshot = self.compute.snapshot_before(task).is_some();
         Some(BatchRowUpdate {
             changed_nothing: task.has_changed_nothing(),
-            task_kind: at_work.map(|task| task.work.name().into()),
-            step: at_work
+            task_kind: running_task.map(|task| task.work.name().into()),
+            step: running_task
                 .and_then(decide::Task::step)
                 .map(|step| step.name().into()),
             exit_code: run.and_then(|run| run.exit_code),
-            has_output: is_kept && run.is_some_and(|run| run.output.is_some()),
-            snapshot: if is_kept {
+            has_output: has_snapshot && run.is_some_and(|run| run.output.is_some()),
+            snapshot: if has_snapshot {
                 task.label().map(str::to_owned)
             } else {
                 None
@@ -77,19 +77,28 @@ impl ComputeView<'_> {
         pages: &crate::pages::Pages,
         page: Page,
     ) -> Batch {
-        let mut all = Vec::from_iter(
+        let mut subjects = Vec::from_iter(
             batch
                 .subjects
                 .iter()
                 .map(|subject| (state_of(batch, subject), subject)),
         );
-        all.sort_by(|(one, _), (other, _)| one.cmp(other));
-        let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
+        subjects.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let count = |wanted| {
+            subjects
+                .iter()
+                .filter(|(state, _)| *state == wanted)
+                .count()
+        };
         let failed = count(BatchRowState::Failed);
         let cancelled = count(BatchRowState::Cancelled);
-        let rows = pages.page(self.views, self.now, all.clone(), page, |(_, subject)| {
-            subject.id
-        });
+        let rows = pages.page(
+            self.views,
+            self.now,
+            subjects.clone(),
+            page,
+            |(_, subject)| subject.id,
+        );
         Batch {
             id: batch.order.batch.to_string(),
             action: batch.order.work.action.name().into(),
@@ -107,7 +116,7 @@ impl ComputeView<'_> {
             by: actor_name(&batch.order.by),
             started_at: batch.started_at.into(),
             ended_at: batch.ended_at.map(Time::from),
-            total: all.len(),
+            total: subjects.len(),
             waiting: count(BatchRowState::Waiting),
             running: count(BatchRowState::Running),
             done: count(BatchRowState::Done),

@@ -72,7 +72,7 @@ pub(crate) fn customer_address(
 }
 
 fn block_cause(cause: Cause) -> BlockCause {
-    let shown = BlockCause {
+    let base = BlockCause {
         kind: cause.name().into(),
         sentence: format!("{}.", cause.describe()),
         ..BlockCause::default()
@@ -83,13 +83,13 @@ fn block_cause(cause: Cause) -> BlockCause {
         victim,
     } = cause
     else {
-        return shown;
+        return base;
     };
     BlockCause {
         rule: Some(rule.name().to_owned()),
         count: Some(count),
         victim: Some(victim.to_string()),
-        ..shown
+        ..base
     }
 }
 
@@ -122,8 +122,8 @@ pub(crate) fn forgotten_line(line: read::StaleDevice<'_>) -> ForgottenLine {
     }
 }
 
-pub(crate) fn customer_list_entry(listed: ListEntry<'_>) -> CustomerListEntry {
-    let (network, entry) = listed;
+pub(crate) fn customer_list_entry(list_entry: ListEntry<'_>) -> CustomerListEntry {
+    let (network, entry) = list_entry;
     let since = entry.since.into();
     let until = entry.until.map(Time::from);
     CustomerListEntry {

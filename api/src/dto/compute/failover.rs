@@ -16,7 +16,7 @@ impl ComputeView<'_> {
     pub(super) fn failover(self, server: &Server) -> Option<ServerFailover> {
         let outcome = self.compute.failover_of(server, self.now)?;
         let detail = match outcome {
-            Ok(at)
+            Ok(recovery)
                 if matches!(
                     self.compute.outage_of(server),
                     Some((OutageReason::Uplink, _))
@@ -24,10 +24,10 @@ impl ComputeView<'_> {
             {
                 format!(
                     "it moves to host {}, which reaches its network",
-                    self.host_name(at.host)
+                    self.host_name(recovery.host)
                 )
             }
-            Ok(at)
+            Ok(recovery)
                 if let Some(end) = self
                     .compute
                     .awaited_until(server.place.host)
@@ -35,29 +35,29 @@ impl ComputeView<'_> {
             {
                 format!(
                     "the other hosts have just started, so its own may only be late; it fails over to host {} at {}",
-                    self.host_name(at.host),
+                    self.host_name(recovery.host),
                     moment(end)
                 )
             }
-            Ok(at) => {
-                let age = at
+            Ok(recovery) => {
+                let age = recovery
                     .point
                     .map(|point| format_seconds(self.now.since(point.taken_at).as_secs()));
                 let data = age.map_or_else(
                     || "with every write".to_owned(),
                     |age| format!("from a recovery point that is {age} old"),
                 );
-                let to = self.host_name(at.host);
+                let target_name = self.host_name(recovery.host);
                 if self.may_run_on(server) {
                     format!(
-                        "nobody knows yet whether it answers; if it is silent, it fails over to host {to}, {data}"
+                        "nobody knows yet whether it answers; if it is silent, it fails over to host {target_name}, {data}"
                     )
                 } else if self.has_fallen_silent(server) {
                     format!(
-                        "it is silent on the phones' network, so it fails over to host {to}, {data}"
+                        "it is silent on the phones' network, so it fails over to host {target_name}, {data}"
                     )
                 } else {
-                    format!("it fails over to host {to} once its lease has ended, {data}")
+                    format!("it fails over to host {target_name} once its lease has ended, {data}")
                 }
             }
             Err(hold) => escape_for_display(&self.hold_text(server, hold)),
@@ -121,26 +121,28 @@ impl ComputeView<'_> {
             return (!task.is_before(Step::Stop)).then(|| (wait, format!("{cause}; {claims}")));
         }
         let until = end.filter(|end| self.now < *end);
-        let latest = match until {
+        let latest_end = match until {
             Some(end) => end,
             None if end.is_some() && task.is_before(Step::Stop) => return None,
             // A new leader counts from its election, and the target from the start of this step.
             None => {
-                let began = task.done.last().map_or(task.started_at, |done| done.at);
-                began.after(takeover_wait(self.compute, server))
+                let step_started_at = task.done.last().map_or(task.started_at, |done| done.at);
+                step_started_at.after(takeover_wait(self.compute, server))
             }
         };
-        let seconds = latest.since(self.now).as_secs().max(1);
+        let seconds = latest_end.since(self.now).as_secs().max(1);
         let (wait, cause) = wait_for_host(code, name);
-        let left = format_seconds(seconds);
+        let time_left = format_seconds(seconds);
         let sentence = match until {
             Some(end) => {
                 format!(
-                    "{cause}; the takeover waits {left} for the end of the lease, until {}",
+                    "{cause}; the takeover waits {time_left} for the end of the lease, until {}",
                     moment(end)
                 )
             }
-            None => format!("{cause}; the takeover waits up to {left} for the end of the lease"),
+            None => {
+                format!("{cause}; the takeover waits up to {time_left} for the end of the lease")
+            }
         };
         Some((
             TaskWait {

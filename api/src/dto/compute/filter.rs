@@ -13,14 +13,17 @@ use super::ComputeView;
 impl ComputeView<'_> {
     pub(crate) fn filtered_packets(self, server: &decide::Server) -> Vec<FilteredPackets> {
         let drops = server.profile.address_filter() != AddressFilter::Observe;
-        let shown = |packet: Filtered| FilteredPackets {
+        let to_response = |packet: Filtered| FilteredPackets {
             kind: packet.name().into(),
             value: packet.value(),
             dropped: drops || packet.is_always_dropped(),
             what: filtered_text(packet),
             remedy: self.command_that_allows(server, packet),
         };
-        self.compute.filtered_packets(server).map(shown).collect()
+        self.compute
+            .filtered_packets(server)
+            .map(to_response)
+            .collect()
     }
 
     fn command_that_allows(self, server: &decide::Server, packet: Filtered) -> Option<String> {

@@ -38,10 +38,10 @@ impl ServerRow<'_> {
 
 impl<'a> ComputeView<'a> {
     pub(crate) fn rows(self, servers: impl Iterator<Item = &'a Server>) -> Vec<ServerRow<'a>> {
-        let mut found =
+        let mut alerts_by_server =
             BTreeMap::from_iter(servers.map(|server| (server.id, (server, Vec::new()))));
         // These are the alerts that a customer sees, too.
-        let counts = |alert: &&Alert| {
+        let is_relevant = |alert: &&Alert| {
             alert.severity == Severity::Critical
                 || (alert.severity == Severity::Warning
                     && alert.subject.kind == SubjectKind::Server)
@@ -52,19 +52,19 @@ impl<'a> ComputeView<'a> {
             .alerts
             .open()
             .map(|open| &open.alert)
-            .filter(counts)
+            .filter(is_relevant)
         {
             for server in &alert.servers {
                 // While the server's host is inactive, skip the alerts that only a host can end,
                 // since their cause may be over.
-                if let Some((server, alerts)) = found.get_mut(&server.id)
+                if let Some((server, alerts)) = alerts_by_server.get_mut(&server.id)
                     && (alert.reporter.is_none() || self.is_active(server.place.host))
                 {
                     alerts.push(alert);
                 }
             }
         }
-        found
+        alerts_by_server
             .into_values()
             .map(|(server, alerts)| self.row(server, alerts))
             .collect()
@@ -74,13 +74,13 @@ impl<'a> ComputeView<'a> {
         use ServerState::{Failed, KeepsEnding, Moving, NotAnswering, OffNetwork, Paused, Unknown};
         let state = self.true_state(server);
         let copied_at = self.copied_at(server);
-        let service = self.health_if_on(server).map(|seen| &seen.service);
+        let service = self.health_if_on(server).map(|health| &health.service);
         let is_down = server.is_on
             && (matches!(
                 state,
                 Failed | KeepsEnding | NotAnswering | OffNetwork | Paused | Unknown
             ) || (state == Moving && !self.is_active(server.place.host)));
-        let has_no_other_word = |alert: &&Alert| {
+        let lacks_own_trouble_kind = |alert: &&Alert| {
             alert.subject.kind == SubjectKind::Server
                 && !matches!(
                     AlertKind::of(alert),
@@ -96,15 +96,16 @@ impl<'a> ComputeView<'a> {
             (ServerTrouble::Down, is_down),
             (
                 ServerTrouble::Failing,
-                !is_down
-                    && service
-                        .is_some_and(|other_service| other_service.state == ServiceState::Failing),
+                !is_down && service.is_some_and(|service| service.state == ServiceState::Failing),
             ),
-            (ServerTrouble::Alert, alerts.iter().any(has_no_other_word)),
+            (
+                ServerTrouble::Alert,
+                alerts.iter().any(lacks_own_trouble_kind),
+            ),
             (
                 ServerTrouble::BadCalls,
                 service
-                    .and_then(|other_service| other_service.recent_calls.as_ref())
+                    .and_then(|service| service.recent_calls.as_ref())
                     .is_some_and(|calls| calls.bad > 0),
             ),
             (ServerTrouble::NoCopy, is_here && copied_at.is_none()),
@@ -120,7 +121,7 @@ impl<'a> ComputeView<'a> {
         ];
         let troubles = troubles
             .into_iter()
-            .filter_map(|(trouble, is_so)| is_so.then_some(trouble))
+            .filter_map(|(trouble, applies)| applies.then_some(trouble))
             .collect();
         ServerRow {
             server,
@@ -138,7 +139,7 @@ impl<'a> ComputeView<'a> {
             .compute
             .recoveries(server)
             .next()
-            .map(|at| at.point.map_or(self.now, |point| point.taken_at));
+            .map(|recovery| recovery.point.map_or(self.now, |point| point.taken_at));
         newest.or_else(|| {
             let mut points = self.compute.points_of(server.id).iter();
             Some(
@@ -167,11 +168,11 @@ impl<'a> ComputeView<'a> {
         outcomes: impl Iterator<Item = (&'a Server, Survival<'a>)>,
         cluster: &ClusterView,
     ) -> BTreeSet<ServerId> {
-        let back = outcomes.filter(|(server, outcome)| {
+        let survivors = outcomes.filter(|(server, outcome)| {
             matches!(outcome, Survival::FailsOver(_))
                 && gap_of_outcome(self.hosting, cluster, server, *outcome).is_none()
         });
-        back.map(|(server, _)| server.id).collect()
+        survivors.map(|(server, _)| server.id).collect()
     }
 }
 

@@ -16,7 +16,7 @@ use super::{ComputeView, escape_for_display, has_left, sees};
 
 impl<'a> ComputeView<'a> {
     pub(crate) fn host_servers(self, host: HostId, rights: &Rights) -> HostServers {
-        let is_seen = |server: &Server| sees(rights, server);
+        let is_visible = |server: &Server| sees(rights, server);
         let policy = self.compute.leases_of(host).policy;
         let state = match policy.absence {
             None => LeaseState::Running,
@@ -27,12 +27,12 @@ impl<'a> ComputeView<'a> {
             .compute
             .drain_progress(host)
             .into_iter()
-            .filter(|(server, _)| is_seen(server));
+            .filter(|(server, _)| is_visible(server));
         let dependents = self
             .compute
             .dependents_of(host)
             .into_iter()
-            .filter(|(server, ..)| is_seen(server));
+            .filter(|(server, ..)| is_visible(server));
         let dependent = |(server, address, why): (&Server, IpAddr, Dependence)| {
             let (detail, remedy) = self.dependence_text(host, server, address, why);
             let code = why.name().into();
@@ -69,12 +69,12 @@ impl<'a> ComputeView<'a> {
             here: self
                 .compute
                 .servers()
-                .filter(|server| server.place.host == host && is_seen(server))
+                .filter(|server| server.place.host == host && is_visible(server))
                 .count(),
             moved_away: self
                 .compute
                 .servers()
-                .filter(|server| has_left(server, host) && is_seen(server))
+                .filter(|server| has_left(server, host) && is_visible(server))
                 .count(),
             ties: if rights.reaches_all() {
                 self.ties(host)
@@ -86,7 +86,7 @@ impl<'a> ComputeView<'a> {
     }
 
     fn drained_server(self, host: HostId, server: &Server, state: DrainState<'a>) -> DrainedServer {
-        let (word, task) = match state {
+        let (move_state, task) = match state {
             DrainState::Queued => (MoveState::Queued, None),
             DrainState::NoRoom => (MoveState::NoRoom, None),
             DrainState::Moving(task) if task.awaits_idle() => {
@@ -107,7 +107,7 @@ impl<'a> ComputeView<'a> {
         DrainedServer {
             server: server.id.to_string(),
             name: server.profile.name.clone(),
-            state: word,
+            state: move_state,
             task: task.map(|task| task.id.to_string()),
             to: to.map(|host| self.host_name(host)),
             calls: task.and_then(|task| self.idle_wait(task)?.calls),

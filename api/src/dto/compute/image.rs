@@ -9,14 +9,14 @@ use super::{ComputeView, escape_for_display};
 impl ComputeView<'_> {
     pub(crate) fn image(self, AddedImage { image, places }: &AddedImage, rights: &Rights) -> Image {
         let is_provider = rights.reaches(SYSTEM);
-        let named: &[String] = if let ImageOffer::Customers(names) = &image.offer {
+        let offered_customers: &[String] = if let ImageOffer::Customers(names) = &image.offer {
             names
         } else {
             &[]
         };
-        let place = |at: &PoolRef| ImagePlace {
-            host: self.host(at.host),
-            pool: at.pool.clone(),
+        let place = |pool_ref: &PoolRef| ImagePlace {
+            host: self.host(pool_ref.host),
+            pool: pool_ref.pool.clone(),
         };
         Image {
             id: image.id.to_string(),
@@ -25,7 +25,7 @@ impl ComputeView<'_> {
             source: is_provider.then(|| escape_for_display(&image.source)),
             size_bytes: image.bytes,
             offered_to_all: image.offer == ImageOffer::All,
-            offered_to: named
+            offered_to: offered_customers
                 .iter()
                 .filter(|name| rights.reaches(name))
                 .cloned()

@@ -28,8 +28,8 @@ impl ComputeView<'_> {
                     .addresses()
                     .any(|address| network.range.contains(&address.address))
         };
-        let mut shown = self.network(network);
-        shown
+        let mut response = self.network(network);
+        response
             .offered_to
             .retain(|name| name == "all" || rights.reaches(name));
         let servers = self.compute.servers().filter(is_own).count();
@@ -40,7 +40,7 @@ impl ComputeView<'_> {
             give: None,
             decoys: false,
             next_free_address: None,
-            ..shown
+            ..response
         }
     }
 
@@ -71,18 +71,19 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn hook_errors(self, network: &event::ServerNetwork) -> Vec<String> {
-        let held = self
+        let holders = self
             .compute
             .holders()
             .filter(|(address, _)| network.range.contains(address));
-        held.filter_map(|(address, holder)| {
-            let error = escape_for_display(holder.hook.as_ref()?.as_ref().err()?);
-            Some(format!(
-                "{address} has not come to {}: {error}",
-                self.host_name(holder.host)
-            ))
-        })
-        .collect()
+        holders
+            .filter_map(|(address, holder)| {
+                let error = escape_for_display(holder.hook.as_ref()?.as_ref().err()?);
+                Some(format!(
+                    "{address} has not come to {}: {error}",
+                    self.host_name(holder.host)
+                ))
+            })
+            .collect()
     }
 
     pub(crate) fn paths(self, network: &event::ServerNetwork) -> Vec<NetworkPath> {
@@ -91,7 +92,7 @@ impl ComputeView<'_> {
         }
         let compute = self.compute;
         let fault = event::HostFault::Uplink(network.name.clone());
-        let shown = |host| {
+        let path_from_host = |host| {
             let is_heard = compute.down_since(host).is_none();
             let path = if is_heard {
                 compute.path_of(host, &network.name)
@@ -119,7 +120,7 @@ impl ComputeView<'_> {
                 unheard: unheard.map(|(peer, _)| self.host(*peer)).collect(),
             }
         };
-        hosts_for_servers(self.views).map(shown).collect()
+        hosts_for_servers(self.views).map(path_from_host).collect()
     }
 
     /// How a network is fenced. Until all hosts have reported on its bridge, the network may still
@@ -135,7 +136,7 @@ impl ComputeView<'_> {
         let Some(forwarding) = self.compute.forwards_of(server.id) else {
             return Vec::new();
         };
-        let shown = |forward: &event::Forward| ServerForward {
+        let to_response = |forward: &event::Forward| ServerForward {
             protocol: forward.protocol.name().into(),
             ports: forward.ports.to_string(),
             to_ports: forward.to_ports().to_string(),
@@ -147,7 +148,12 @@ impl ComputeView<'_> {
             follows: forwarding.host.is_none(),
             closed: self.leads_to_closed_port(server, *forward),
         };
-        forwarding.outside.forwards.iter().map(shown).collect()
+        forwarding
+            .outside
+            .forwards
+            .iter()
+            .map(to_response)
+            .collect()
     }
 
     pub(super) fn unreachable(self, server: &Server) -> Option<Unreachable> {
@@ -173,7 +179,7 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn network(self, network: &event::ServerNetwork) -> ServerNetwork {
-        let lacking = hosts_for_servers(self.views).filter_map(|host| {
+        let missing_bridges = hosts_for_servers(self.views).filter_map(|host| {
             let trouble = self.compute.bridge_trouble(network, host)?;
             let detail = format!("host {} {trouble}", self.host_name(host));
             Some(MissingBridge {
@@ -203,7 +209,7 @@ impl ComputeView<'_> {
             range: network.range.to_string(),
             bridge: network.bridge.clone(),
             own: self.compute.is_own(network),
-            bridge_missing: lacking.collect(),
+            bridge_missing: missing_bridges.collect(),
             without_uplink: cut_off.map(|host| self.host(host)).collect(),
             gateway: network.gateway.to_string(),
             decoys: network.has_decoys,
@@ -244,7 +250,7 @@ impl ComputeView<'_> {
 
 /// The ways of reaching a server that it lost when it came here; `None` if it lost none.
 pub(crate) fn lost_reachability(server: &Server) -> Option<api_types::compute::LostReachability> {
-    let words = [
+    let explanations = [
         forwards_lost_text(server),
         names_lost_text(server, &server.lost.names),
     ]
@@ -253,7 +259,7 @@ pub(crate) fn lost_reachability(server: &Server) -> Option<api_types::compute::L
     (!server.lost.is_empty()).then(|| api_types::compute::LostReachability {
         forwards: server.lost.outside().map(ToString::to_string),
         names: server.lost.names.clone(),
-        details: words
+        details: explanations
             .map(|(text, command)| format!("{text}; {command}"))
             .collect(),
     })

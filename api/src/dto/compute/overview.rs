@@ -34,15 +34,22 @@ impl ComputeView<'_> {
         memory: &MemoryInUse,
         rights: &Rights,
     ) -> Overview {
-        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
+        let measured = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
             sees(rights, server)
         });
         let failing_over = self.surviving(
-            found.hosts.iter().flat_map(|host| &host.outcomes).copied(),
+            measured
+                .hosts
+                .iter()
+                .flat_map(|host| &host.outcomes)
+                .copied(),
             cluster,
         );
         // `GapKind` is ordered so that the gaps that matter when a host fails come first.
-        let survives = found.gaps.iter().all(|gap| GapKind::Misplaced <= gap.kind);
+        let survives = measured
+            .gaps
+            .iter()
+            .all(|gap| GapKind::Misplaced <= gap.kind);
         let Readiness {
             hosts,
             backups,
@@ -50,7 +57,7 @@ impl ComputeView<'_> {
             gaps,
             defaults,
             ..
-        } = self.shown_readiness(found, cluster, rights);
+        } = self.shown_readiness(measured, cluster, rights);
         let rows = self.rows(self.compute.servers().filter(|server| sees(rights, server)));
         let down = rows
             .iter()
@@ -104,9 +111,11 @@ impl ComputeView<'_> {
         cluster: &ClusterView,
         rights: &Rights,
     ) -> HostUsage {
-        let mut death = forecast(self.hosting, cluster, host);
+        let mut failure_forecast = forecast(self.hosting, cluster, host);
         let capacity = self.compute.capacity_of(host);
-        death.outcomes.retain(|(server, _)| sees(rights, server));
+        failure_forecast
+            .outcomes
+            .retain(|(server, _)| sees(rights, server));
         let rows = self.rows(
             self.compute
                 .servers_at(host)
@@ -118,11 +127,11 @@ impl ComputeView<'_> {
             draining: self.compute.is_draining(host),
             health: health_of_rows(
                 &rows,
-                &self.surviving(death.outcomes.iter().copied(), cluster),
+                &self.surviving(failure_forecast.outcomes.iter().copied(), cluster),
             ),
             processors: load
                 .processors
-                .or(capacity.map(|other_capacity| other_capacity.processors)),
+                .or(capacity.map(|capacity| capacity.processors)),
             cpu_percent: load.cpu_percent,
             memory_bytes: load
                 .memory_bytes
@@ -131,7 +140,7 @@ impl ComputeView<'_> {
             booked_memory_bytes: self.compute.booked_memory(host),
             bookable_memory_bytes: self.compute.bookable_memory(host),
             pools: self.storage(host, &spaces).pools,
-            if_it_dies: outlook(self.host_readiness(&death, cluster)),
+            if_it_dies: outlook(self.host_readiness(&failure_forecast, cluster)),
         }
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn port_rules(stored: &InboundPorts) -> ServerPortRules {
     let mut sorted = Vec::from_iter(&stored.rules);
     sorted.retain(|rule| rule.protocol == Protocol::Tcp || !has_twin(rule));
     sorted.sort_by_key(|rule| rule.ports);
-    let shown = |rule: &PortRule| ServerPortRule {
+    let to_response = |rule: &PortRule| ServerPortRule {
         ports: if has_twin(rule) {
             rule.ports.to_string()
         } else {
@@ -62,17 +62,17 @@ pub(super) fn port_rules(stored: &InboundPorts) -> ServerPortRules {
         OtherPorts::Open
     };
     ServerPortRules {
-        rules: sorted.into_iter().map(shown).collect(),
+        rules: sorted.into_iter().map(to_response).collect(),
         others,
     }
 }
 
-pub(crate) fn server_ports(stored: &InboundPorts, seen: Option<&PortVisits>) -> ServerPorts {
+pub(crate) fn server_ports(stored: &InboundPorts, observed: Option<&PortVisits>) -> ServerPorts {
     let ServerPortRules { rules, others } = port_rules(stored);
     ServerPorts {
         rules,
         others,
-        visits: seen.map(|seen| port_visits(stored, seen)),
+        visits: observed.map(|observed| port_visits(stored, observed)),
     }
 }
 
@@ -84,9 +84,9 @@ pub(crate) const fn protocol_of_visit(visit: &PortVisit) -> Protocol {
     }
 }
 
-fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> ServerPortVisits {
+fn port_visits(stored: &InboundPorts, observed: &PortVisits) -> ServerPortVisits {
     let mut by_port: BTreeMap<(u16, Protocol), Vec<&PortVisit>> = BTreeMap::new();
-    for visit in &seen.visits {
+    for visit in &observed.visits {
         by_port
             .entry((visit.port, protocol_of_visit(visit)))
             .or_default()
@@ -103,11 +103,11 @@ fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> ServerPortVisits {
         });
     }
     ports.sort_by_key(|port| port.answered.count == 0);
-    let partial = seen.is_partial || ports.len() > MAX_PORTS;
+    let partial = observed.is_partial || ports.len() > MAX_PORTS;
     ports.truncate(MAX_PORTS);
-    let phones = seen.phones.iter().map(ToString::to_string).collect();
+    let phones = observed.phones.iter().map(ToString::to_string).collect();
     ServerPortVisits {
-        watched_seconds: seen.watched_seconds,
+        watched_seconds: observed.watched_seconds,
         ports,
         partial,
         phones,

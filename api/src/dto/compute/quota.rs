@@ -30,7 +30,7 @@ impl ComputeView<'_> {
                     .amount_used(&self.views.accounts, customer, resource),
             )
         };
-        let set = Resource::ALL
+        let with_own_quota = Resource::ALL
             .into_iter()
             .filter(|resource| self.compute.own_quota(customer, *resource).is_some());
         let limits = self.compute.limits_of(customer);
@@ -49,7 +49,9 @@ impl ComputeView<'_> {
             },
             quota: amounts(|resource| self.compute.quota(customer, resource)),
             used: amounts(used).unwrap_or_default(),
-            set: set.map(|resource| resource.name().to_owned()).collect(),
+            set: with_own_quota
+                .map(|resource| resource.name().to_owned())
+                .collect(),
             state: self.customer_state(customer),
             suspended_since: self
                 .views

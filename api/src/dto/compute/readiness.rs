@@ -46,7 +46,7 @@ impl ComputeView<'_> {
         memory: &MemoryInUse,
         rights: &Rights,
     ) -> Readiness {
-        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
+        let measured = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
             sees(rights, server)
         });
         let left = readiness::left_to_majority(self.hosting, |server| sees(rights, server));
@@ -56,7 +56,7 @@ impl ComputeView<'_> {
             detail: reason.detail,
             command: reason.command,
         });
-        let suffers = |server: &&Server| {
+        let has_long_registrations = |server: &&Server| {
             let longest = self
                 .health_of(server)
                 .and_then(|health| health.service.longest_registration_seconds);
@@ -64,18 +64,18 @@ impl ComputeView<'_> {
                 && longest.is_some_and(|seconds| u64::from(seconds) > PhonesBack::WAIT.as_secs())
                 && self.compute.replicas(server).next().is_some()
         };
-        let long_registrations = names(self.compute.servers().filter(suffers));
+        let long_registrations = names(self.compute.servers().filter(has_long_registrations));
         Readiness {
             left_to_majority: left.collect(),
             long_registrations,
             open_to_fraud: self.open_to_fraud(|server| sees(rights, server)),
-            ..self.shown_readiness(found, cluster, rights)
+            ..self.shown_readiness(measured, cluster, rights)
         }
     }
 
     pub(super) fn shown_readiness(
         self,
-        found: readiness::Readiness<'_>,
+        measured: readiness::Readiness<'_>,
         cluster: &ClusterView,
         rights: &Rights,
     ) -> Readiness {
@@ -84,12 +84,12 @@ impl ComputeView<'_> {
             backups,
             alerts,
             gaps,
-        } = found;
-        let those = |is_so: fn(&BackedUp<'_>) -> bool| {
+        } = measured;
+        let names_where = |predicate: fn(&BackedUp<'_>) -> bool| {
             names(
                 backups
                     .iter()
-                    .filter(|backed_up| is_so(backed_up))
+                    .filter(|backed_up| predicate(backed_up))
                     .map(|backed_up| backed_up.server),
             )
         };
@@ -121,10 +121,10 @@ impl ComputeView<'_> {
                         && backed_up.is_outside
                         && backed_up.restore_test_gap.is_none()
                 }),
-                fresh: those(|backed_up| backed_up.state == BackupState::Fresh),
-                late: those(|backed_up| backed_up.state == BackupState::Late),
-                no_backup: those(|backed_up| backed_up.state == BackupState::None),
-                outside: those(|backed_up| backed_up.is_outside),
+                fresh: names_where(|backed_up| backed_up.state == BackupState::Fresh),
+                late: names_where(|backed_up| backed_up.state == BackupState::Late),
+                no_backup: names_where(|backed_up| backed_up.state == BackupState::None),
+                outside: names_where(|backed_up| backed_up.is_outside),
                 proofs,
             },
             alerts: AlertReadiness {
@@ -160,7 +160,7 @@ impl ComputeView<'_> {
                 host.gap_of(self.hosting, cluster, server, *outcome),
             )
         }));
-        let those = |outcome: SurvivalFate| {
+        let names_with_fate = |outcome: SurvivalFate| {
             let with_outcome = host
                 .outcomes
                 .iter()
@@ -172,10 +172,10 @@ impl ComputeView<'_> {
             id: host.host.to_string(),
             name: self.host_name(host.host),
             keeps_majority: host.keeps_majority,
-            fail_over: those(SurvivalFate::FailsOver),
-            require_person: those(SurvivalFate::NeedsPerson),
-            no_copy: those(SurvivalFate::NoCopy),
-            switched_off: those(SurvivalFate::SwitchedOff),
+            fail_over: names_with_fate(SurvivalFate::FailsOver),
+            require_person: names_with_fate(SurvivalFate::NeedsPerson),
+            no_copy: names_with_fate(SurvivalFate::NoCopy),
+            switched_off: names_with_fate(SurvivalFate::SwitchedOff),
             loss_seconds: servers
                 .iter()
                 .filter_map(|server| server.loss_seconds)
@@ -214,9 +214,10 @@ impl ComputeView<'_> {
                 Survival::NoReplica => SurvivalFate::NoCopy,
                 Survival::SwitchedOff(_) => SurvivalFate::SwitchedOff,
             },
-            to: outcome.recovery().map(|at| self.host(at.host)),
-            loss_seconds: outcome.recovery().map(|at| {
-                at.point
+            to: outcome.recovery().map(|recovery| self.host(recovery.host)),
+            loss_seconds: outcome.recovery().map(|recovery| {
+                recovery
+                    .point
                     .map_or(0, |point| self.now.since(point.taken_at).as_secs().max(1))
             }),
             gap: gap.map(|gap| gap.name().into()),
@@ -237,14 +238,15 @@ impl ComputeView<'_> {
         change: &DefaultsChange,
         rights: &Rights,
     ) -> DefaultsEffect {
-        let after = self.compute.defaults_after(change);
+        let new_defaults = self.compute.defaults_after(change);
         let is_chosen = self.defaults().chosen;
-        let seen = self.compute.servers().filter(|server| sees(rights, server));
-        let servers =
-            Vec::from_iter(seen.map(|server| (server, self.compute.safety_under(&after, server))));
-        let changes = |has: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
+        let visible = self.compute.servers().filter(|server| sees(rights, server));
+        let servers = Vec::from_iter(
+            visible.map(|server| (server, self.compute.safety_under(&new_defaults, server))),
+        );
+        let changes = |has_feature: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
             let changed = servers.iter().filter(|(server, new)| {
-                has(server, new) == gains && has(server, &server.safety) != gains
+                has_feature(server, new) == gains && has_feature(server, &server.safety) != gains
             });
             names(changed.map(|(server, _)| *server))
         };
@@ -258,18 +260,18 @@ impl ComputeView<'_> {
             safety.backups.is_some() && server.profile.exclusion != BackupExclusion::Always
         };
         let proofs = |gains: bool| {
-            let is_so = after.restore_test_minutes.is_some() == gains
+            let is_changing = new_defaults.restore_test_minutes.is_some() == gains
                 && self.compute.restore_test_cycle().is_some() != gains;
             names(
                 servers
                     .iter()
                     .map(|(server, _)| *server)
-                    .filter(|server| is_so && !server.backup_tests.is_empty()),
+                    .filter(|server| is_changing && !server.backup_tests.is_empty()),
             )
         };
         DefaultsEffect {
             log_index: None,
-            defaults: shown_defaults(&after, is_chosen),
+            defaults: shown_defaults(&new_defaults, is_chosen),
             copied: changes(is_copied, true),
             no_longer_copied: changes(is_copied, false),
             failing_over: changes(fails_over, true),
@@ -284,13 +286,13 @@ impl ComputeView<'_> {
 
     /// A server's safety settings. Other customers' servers are named only if `reaches_all` is set.
     pub(crate) fn safety(self, server: &Server, reaches_all: bool) -> ServerSafety {
-        let is_known =
+        let is_visible =
             |other: &&Server| reaches_all || other.profile.customer == server.profile.customer;
         let others = |ids: &[ServerId]| {
             names(
                 ids.iter()
                     .filter_map(|id| self.compute.server(*id))
-                    .filter(is_known),
+                    .filter(is_visible),
             )
         };
         let plans = Vec::from_iter(

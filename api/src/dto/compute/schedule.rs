@@ -18,11 +18,12 @@ const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl ComputeView<'_> {
     fn left_out_at_site(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
-        let seen = self
+        let visible = self
             .compute
             .servers()
             .filter(|server| plan.selects(server) && rights.reaches(&server.profile.customer));
-        seen.filter(|server| self.compute.has_outdated_volume(server.id))
+        visible
+            .filter(|server| self.compute.has_outdated_volume(server.id))
             .map(|server| server.profile.name.clone())
             .collect()
     }
@@ -63,15 +64,17 @@ impl ComputeView<'_> {
             .collect();
         servers.retain(|server| rights.reaches(&server.profile.customer));
         servers.sort_by_key(|server| &server.profile.name);
-        let took = plan
+        let last_duration = plan
             .runs
             .iter()
             .rfind(|run| run.state() == RunState::Completed)
             .map(|run| self.run_duration(run));
-        let slots = self.upcoming_runs(plan, took).map(|(at, overlaps)| Slot {
-            at: at.into(),
-            overlaps,
-        });
+        let slots = self
+            .upcoming_runs(plan, last_duration)
+            .map(|(at, overlaps)| Slot {
+                at: at.into(),
+                overlaps,
+            });
         let fails_over = schedule.destination.is_host();
         Schedule {
             name: schedule.name.clone(),
@@ -110,7 +113,7 @@ impl ComputeView<'_> {
             limit_mbps: schedule.limit_mbps,
             next_run_at: plan.next_slot().map(Time::from),
             next_24_hours: slots.collect(),
-            usual_duration_ms: took.map(millis),
+            usual_duration_ms: last_duration.map(millis),
             slow_link: plan.is_slow,
             cycle_too_short: plan.is_cycle_too_short(),
             without_servers: self.compute.is_without_servers(plan),
@@ -127,7 +130,7 @@ impl ComputeView<'_> {
     fn upcoming_runs(
         self,
         plan: &ScheduleState,
-        took: Option<Duration>,
+        duration: Option<Duration>,
     ) -> impl Iterator<Item = (Timestamp, Vec<String>)> {
         let is_listed =
             |plan: &ScheduleState| plan.schedule.is_enabled && plan.schedule.cycle_minutes >= 30;
@@ -135,8 +138,9 @@ impl ComputeView<'_> {
             .then(|| plan.slots_after(self.now))
             .into_iter()
             .flatten();
-        let length =
-            move |took: Option<Duration>| took.unwrap_or_default().max(Duration::from_secs(60));
+        let length = move |duration: Option<Duration>| {
+            duration.unwrap_or_default().max(Duration::from_secs(60))
+        };
         let others = self.compute.plans().filter(|other| {
             is_listed(plan) && is_listed(other) && other.schedule.name != plan.schedule.name
         });
@@ -146,11 +150,11 @@ impl ComputeView<'_> {
                     .runs
                     .iter()
                     .rfind(|run| run.state() == RunState::Completed);
-                let took = length(last.map(|run| self.run_duration(run)));
-                let slots = other.slots_after(self.now.before(took));
+                let duration = length(last.map(|run| self.run_duration(run)));
+                let slots = other.slots_after(self.now.before(duration));
                 (
                     other.schedule.name.clone(),
-                    took,
+                    duration,
                     Vec::from_iter(
                         slots.take_while(|at| *at <= self.now.after(UPCOMING_RUNS_WINDOW)),
                     ),
@@ -160,16 +164,16 @@ impl ComputeView<'_> {
         starts
             .take_while(move |at| *at <= self.now.after(UPCOMING_RUNS_WINDOW))
             .map(move |at| {
-                let meets = |other: &&(String, Duration, Vec<_>)| {
+                let overlaps = |other: &&(String, Duration, Vec<_>)| {
                     other.2.iter().any(|begin: &Timestamp| {
-                        *begin < at.after(length(took)) && at < begin.after(other.1)
+                        *begin < at.after(length(duration)) && at < begin.after(other.1)
                     })
                 };
                 (
                     at,
                     others
                         .iter()
-                        .filter(meets)
+                        .filter(overlaps)
                         .map(|(name, ..)| name.clone())
                         .collect(),
                 )
@@ -188,13 +192,13 @@ impl ComputeView<'_> {
         };
         let live = self.progress.iter().filter(|(task, _)| is_live(*task));
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?)));
-        let ended = run
+        let finished_bytes = run
             .tally
             .rate
             .map_or(run.tally.uploaded_bytes, |rate| rate.bytes);
         let bytes = live
             .clone()
-            .fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
+            .fold(finished_bytes, |sum, (bytes, _)| sum.saturating_add(bytes));
         // Transfers run in parallel, and the largest one measures the link best.
         let live = live.max_by_key(|(bytes, _)| *bytes);
         let is_check_of_run = |task: &&Task| matches!(task.work, TaskKind::RestoreTest { point } if run.tasks.iter().any(|maker| maker.get() == point.get()));

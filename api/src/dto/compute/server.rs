@@ -192,7 +192,7 @@ impl ComputeView<'_> {
     fn service(self, server: &decide::Server, state: &ServerState) -> Service {
         let mut service = self
             .health_if_on(server)
-            .map(|seen| seen.service.clone())
+            .map(|health| health.service.clone())
             .unwrap_or_default();
         if *state == ServerState::OffNetwork && service.state != ServiceState::Unknown {
             service.state = ServiceState::Silent;
@@ -206,7 +206,7 @@ impl ComputeView<'_> {
             .addresses
             .first()
             .and_then(|address| self.compute.network(&address.network));
-        let shown = |address: &event::NicAddress| ServerAddress {
+        let to_response = |address: &event::NicAddress| ServerAddress {
             network: address.network.clone(),
             address: address.address.to_string(),
         };
@@ -214,7 +214,7 @@ impl ComputeView<'_> {
             name: nic.name(),
             mac: nic.mac.to_string(),
             bridge: network.map(|network| network.bridge.clone()),
-            addresses: nic.addresses.iter().map(shown).collect(),
+            addresses: nic.addresses.iter().map(to_response).collect(),
         }
     }
 

@@ -28,10 +28,14 @@ impl<'a> ComputeView<'a> {
 
     /// Why a server is off the network although it runs and its host is reachable.
     pub(crate) fn off_network(self, server: &decide::Server) -> Option<OffNetwork> {
-        let seen = self
+        let health = self
             .health_of(server)
-            .filter(|seen| seen.log_since == server.condition.1);
-        off_network(self.compute, server, seen.and_then(|seen| seen.connection))
+            .filter(|health| health.log_since == server.condition.1);
+        off_network(
+            self.compute,
+            server,
+            health.and_then(|health| health.connection),
+        )
     }
 
     /// The state of a server that does not serve, derived from its open alerts.
@@ -79,11 +83,11 @@ impl<'a> ComputeView<'a> {
     /// serve.
     pub(crate) fn true_state(self, server: &decide::Server) -> ServerState {
         let state = self.compute.state_of(server);
-        let answers = self.is_active(server.place.host)
+        let host_answers = self.is_active(server.place.host)
             && self.compute.capabilities_of(server.place.host).is_ok();
         // The state is unknown while the host does not answer, unless a running task determines it,
         // or the server answers its standbys.
-        if (!answers || self.may_be_unplugged(server))
+        if (!host_answers || self.may_be_unplugged(server))
             && !matches!(
                 state,
                 ServerPhase::Creating | ServerPhase::Moving | ServerPhase::Deleting
@@ -102,9 +106,9 @@ impl<'a> ComputeView<'a> {
         {
             return state;
         }
-        let seen = self.health_if_on(server);
-        let is_current = seen.is_some_and(|seen| seen.log_since == server.condition.1);
-        match (state, seen.and_then(|seen| seen.condition)) {
+        let health = self.health_if_on(server);
+        let is_current = health.is_some_and(|health| health.log_since == server.condition.1);
+        match (state, health.and_then(|health| health.condition)) {
             (
                 ServerPhase::Running | ServerPhase::Starting | ServerPhase::Failed,
                 Some(ServerCondition::KeepsEnding),

@@ -14,12 +14,12 @@ use crate::ports::{PointAtSite, SiteInventory};
 
 /// Compares a server with its settings at the source; `None` if it has kept them all.
 pub(crate) fn takeover_change(
-    theirs: &event::ServerSpec,
+    source_spec: &event::ServerSpec,
     server: &Server,
 ) -> Option<TakeoverChange> {
     let profile = &server.profile;
     let lost_mac = |nic: &&event::Nic| profile.nics.iter().all(|kept| kept.mac != nic.mac);
-    let lost = theirs
+    let lost = source_spec
         .addresses()
         .filter(|old| !profile.has_address(old.address));
     let unchanged = TakeoverChange {
@@ -27,8 +27,8 @@ pub(crate) fn takeover_change(
         ..TakeoverChange::default()
     };
     let change = TakeoverChange {
-        former_name: (theirs.name != profile.name).then(|| theirs.name.clone()),
-        former_mac: theirs
+        former_name: (source_spec.name != profile.name).then(|| source_spec.name.clone()),
+        former_mac: source_spec
             .nics
             .iter()
             .find(lost_mac)
@@ -61,13 +61,13 @@ impl<'a> ComputeView<'a> {
                 .last_sent_to(name, server.id)
                 .map(|point| point.taken_at)
         };
-        let is_there = |server: &Server| {
+        let is_taken_over = |server: &Server| {
             self.compute
                 .taken_over_by(server.id)
                 .is_some_and(|away| away.site == *name)
         };
         let is_concerned = |server: &&Server| {
-            is_there(server)
+            is_taken_over(server)
                 || sent_at(server).is_some()
                 || plans().any(|plan| self.compute.copies(plan, server))
         };
@@ -79,7 +79,7 @@ impl<'a> ComputeView<'a> {
                 id: server.id.to_string(),
                 name: server.profile.name.clone(),
                 newest_point_at: sent_at(server).map(Time::from),
-                taken_over: is_there(server),
+                taken_over: is_taken_over(server),
                 ..SiteServer::default()
             });
         Site {
@@ -139,19 +139,19 @@ impl<'a> ComputeView<'a> {
     }
 
     fn server_of_source(self, newest: &event::RecoveryPoint, policy: &SourcePolicy) -> SiteServer {
-        let theirs = self.compute.spec_at_source(newest);
-        let lost = self.compute.lost_in_takeover(&theirs, policy);
+        let source_spec = self.compute.spec_at_source(newest);
+        let lost = self.compute.lost_in_takeover(&source_spec, policy);
         let points = || self.compute.points_from_site(newest.server);
-        let here = self.compute.server(newest.server);
+        let local_server = self.compute.server(newest.server);
         let reported = self.compute.reported_state_of(newest.server);
         SiteServer {
             id: newest.server.to_string(),
-            name: theirs.name,
+            name: source_spec.name,
             would_lose: (!lost.is_empty()).then(|| lost.to_string()),
             newest_point_at: Some(newest.taken_at.into()),
             points: Some(points().count()),
-            taken_over: here.is_some(),
-            running_as: here.map(|server| server.profile.name.clone()),
+            taken_over: local_server.is_some(),
+            running_as: local_server.map(|server| server.profile.name.clone()),
             check: points()
                 .rev()
                 .find_map(|point| self.restore_test_result(point)),
@@ -163,13 +163,16 @@ impl<'a> ComputeView<'a> {
     }
 
     fn networks_of_source(self, source: &str, policy: &SourcePolicy) -> Vec<SiteNetwork> {
-        let mapped = policy.networks.iter().map(|(theirs, network)| SiteNetwork {
-            network: theirs.clone(),
-            to: self
-                .compute
-                .network(network)
-                .map(|network| network.name.clone()),
-        });
+        let mapped = policy
+            .networks
+            .iter()
+            .map(|(source_network, network)| SiteNetwork {
+                network: source_network.clone(),
+                to: self
+                    .compute
+                    .network(network)
+                    .map(|network| network.name.clone()),
+            });
         let mut networks = Vec::from_iter(mapped);
         for spec in self
             .newest_points_of(source)
@@ -189,9 +192,9 @@ impl<'a> ComputeView<'a> {
     /// The recovery points that this cluster keeps for a source cluster.
     pub(crate) fn points_of_source(self, source: &str, policy: &SourcePolicy) -> SitePoints {
         let of_server = |(server, _): (ServerId, _)| self.compute.held_points(server, policy);
-        let mut held = Vec::from_iter(self.compute.servers_of_source(source).flat_map(of_server));
-        held.sort_by_key(|(point, _)| point.taken_at);
-        let items = held.iter().rev().map(|(point, until)| SitePoint {
+        let mut points = Vec::from_iter(self.compute.servers_of_source(source).flat_map(of_server));
+        points.sort_by_key(|(point, _)| point.taken_at);
+        let items = points.iter().rev().map(|(point, until)| SitePoint {
             id: point.id.to_string(),
             site: source.to_owned(),
             server: ServerName::new(point.server, &self.compute.spec_at_source(point).name),
@@ -206,7 +209,7 @@ impl<'a> ComputeView<'a> {
             quota_bytes,
             used_bytes,
             items: items.collect(),
-            total: held.len(),
+            total: points.len(),
             as_of: 0,
         }
     }

@@ -90,34 +90,34 @@ impl ComputeView<'_> {
         })
     }
 
-    /// Lists the templates of all hosts. `this` is the host that handles the request.
-    pub(crate) fn templates(self, this: HostId) -> TemplateList {
+    /// Lists the templates of all hosts. `this_host` handles the request.
+    pub(crate) fn templates(self, this_host: HostId) -> TemplateList {
         let surveys = hosts_for_servers(self.views)
             .filter_map(|host| self.compute.capabilities_of(host).ok());
-        let mut all: Vec<_> = surveys
+        let mut templates: Vec<_> = surveys
             .flat_map(|capabilities| &capabilities.templates)
             .collect();
         // Report a missing prerequisite only if no host can use the template.
-        all.sort_by_key(|template| {
+        templates.sort_by_key(|template| {
             (
                 &template.name,
                 template.engine,
                 template.missing_prerequisite.is_some(),
             )
         });
-        all.dedup_by_key(|template| (template.name.clone(), template.engine));
+        templates.dedup_by_key(|template| (template.name.clone(), template.engine));
         let is_ready = hosts_for_servers(self.views)
             .any(|host| self.compute.missing_for_containers(host).is_none());
         TemplateList {
-            total: all.len(),
-            items: all.into_iter().map(template).collect(),
+            total: templates.len(),
+            items: templates.into_iter().map(template).collect(),
             as_of: self.views.applied().get(),
             now: self.now.into(),
             missing: if is_ready {
                 None
             } else {
                 self.compute
-                    .missing_for_containers(this)
+                    .missing_for_containers(this_host)
                     .as_ref()
                     .map(shown_prerequisite)
             },

@@ -20,13 +20,13 @@ const MIN_MILLIS_FOR_RATE_WARNING: u64 = 2_000;
 
 pub(crate) fn server_created(started: StartedTask, accounts: Vec<SipAccount>) -> ServerCreated {
     let echo_number = accounts.first().map(|_| ECHO_NUMBER.to_owned());
-    let shown = |SipAccount { number, password }| NewSipAccount {
+    let to_response = |SipAccount { number, password }| NewSipAccount {
         number,
         password: password.0,
     };
     ServerCreated {
         started,
-        accounts: accounts.into_iter().map(shown).collect(),
+        accounts: accounts.into_iter().map(to_response).collect(),
         echo_number,
     }
 }
@@ -201,13 +201,13 @@ impl<'a> ComputeView<'a> {
     /// How many phones have registered again: the count in the log, or the host's live count while
     /// the task waits for them.
     pub(super) fn phones_back(self, task: &decide::Task) -> Option<PhonesBack> {
-        let so_far = || {
+        let live_count = || {
             let server = self.compute.server(task.server()?)?;
             if !self.compute.awaits_phones(task, self.now) {
                 return None;
             }
             self.health_of(server)
-                .filter(|seen| seen.log_since == server.condition.1)?
+                .filter(|health| health.log_since == server.condition.1)?
                 .service
                 .phones_back
                 .clone()
@@ -215,7 +215,7 @@ impl<'a> ComputeView<'a> {
         task.phones
             .as_ref()
             .map(PhonesBack::from)
-            .or_else(so_far)
+            .or_else(live_count)
             .filter(|count| count.phones > 0)
     }
 
@@ -224,12 +224,12 @@ impl<'a> ComputeView<'a> {
             return None;
         }
         let deadline = task.deadline?.into();
-        let seen = task
+        let health = task
             .server()
             .and_then(|id| self.health_of(self.compute.server(id)?));
         Some(IdleWait {
             deadline,
-            calls: seen.and_then(|seen| seen.service.calls),
+            calls: health.and_then(|health| health.service.calls),
         })
     }
 }

@@ -55,14 +55,14 @@ fn the_api_knows_the_code_of_every_stored_sentence() {
 #[test]
 fn a_problem_has_the_code_and_the_escaped_values_of_its_sentence() {
     let detail = FailureSentence::NotLive.with(&[&"pbx1", &"host2", &"QEMU\u{1b} is older"]);
-    let shown = super::server_problem(&event::Problem {
+    let problem = super::server_problem(&event::Problem {
         code: event::ProblemCode::Invalid,
         detail,
     });
     let name = Some("host2".to_owned());
     let error = Some("QEMU\\u001b is older".to_owned());
     assert_eq!(
-        shown.cause,
+        problem.cause,
         Some(dto::Cause {
             code: dto::FailureCode::NotLive,
             name,

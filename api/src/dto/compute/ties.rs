@@ -41,14 +41,17 @@ impl ComputeView<'_> {
             .iter()
             .map(|(_, spec)| (TieKind::LeftBehind, spec.name.clone()));
         let copies = Vec::from_iter(copies.chain(volumes));
-        let mut all = Vec::new();
-        for (kind, one, many) in COPIES {
+        let mut host_ties = Vec::new();
+        for (kind, singular, plural) in COPIES {
             let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
             for (_, name) in copies.iter().filter(|(tie_kind, _)| *tie_kind == kind) {
                 *counts.entry(name).or_default() += 1;
             }
-            all.extend(counts.into_iter().map(|(name, count)| {
-                let detail = format!("{count} {} of {name}", if count == 1 { one } else { many });
+            host_ties.extend(counts.into_iter().map(|(name, count)| {
+                let detail = format!(
+                    "{count} {} of {name}",
+                    if count == 1 { singular } else { plural }
+                );
                 HostTie {
                     kind: kind.clone(),
                     name: name.clone(),
@@ -58,7 +61,7 @@ impl ComputeView<'_> {
             }));
         }
         let mut add = |kind, name: &str, detail| {
-            all.push(HostTie {
+            host_ties.push(HostTie {
                 kind,
                 name: name.to_owned(),
                 count: 1,
@@ -99,6 +102,6 @@ impl ComputeView<'_> {
                 ),
             );
         }
-        all
+        host_ties
     }
 }

@@ -17,9 +17,9 @@ impl ComputeView<'_> {
     pub(super) fn toll_fraud(self, server: &Server) -> TollFraudProtection {
         let gap = self.toll_gap(server);
         let stop = server.profile.toll_stop();
-        let set = server.profile.trunk_prefixes();
+        let configured_prefixes = server.profile.trunk_prefixes();
         let mut learned_prefixes = self.compute.trunk_prefixes(server);
-        learned_prefixes.retain(|prefix| !set.contains(prefix));
+        learned_prefixes.retain(|prefix| !configured_prefixes.contains(prefix));
         TollFraudProtection {
             gap: gap.map(|gap| gap.name().into()),
             detail: gap.map(|gap| gap.reason().to_owned()),
@@ -27,7 +27,7 @@ impl ComputeView<'_> {
                 .compute
                 .home(server)
                 .map(|(_, source)| source.name().into()),
-            trunk_prefixes: set.to_vec(),
+            trunk_prefixes: configured_prefixes.to_vec(),
             learned_prefixes,
             unreadable_calls: self
                 .compute
@@ -62,11 +62,11 @@ impl ComputeView<'_> {
         for servers in by_gap.values_mut() {
             servers.sort();
         }
-        let shown = |(gap, servers): (TollGap, _)| OpenToFraud {
+        let to_response = |(gap, servers): (TollGap, _)| OpenToFraud {
             reason: gap.name().into(),
             servers,
             detail: gap.reason().to_owned(),
         };
-        by_gap.into_iter().map(shown).collect()
+        by_gap.into_iter().map(to_response).collect()
     }
 }

@@ -9,13 +9,13 @@ use projections::decide::{Compute, Downtime, Month, UsageBook};
 
 const KIB_SECONDS_A_GIB_HOUR: f64 = 1_048_576.0 * 3_600.0;
 
-fn usage_row(book: &UsageBook, of: &Subject, usage: Usage, down: Downtime) -> UsageRow {
-    let served = Duration::from_millis(usage.running_millis).saturating_sub(down.while_running);
-    let customer = book.customer_of(of);
+fn usage_row(book: &UsageBook, subject: &Subject, usage: Usage, downtime: Downtime) -> UsageRow {
+    let served = Duration::from_millis(usage.running_millis).saturating_sub(downtime.while_running);
+    let customer = book.customer_of(subject);
     // Nine decimals resolve a small server's seconds, and are short enough for a spreadsheet.
     let rounded = |amount: u64, unit: f64| (amount as f64 / unit * 1e9).round() / 1e9;
     UsageRow {
-        customer: of.customer.clone(),
+        customer: subject.customer.clone(),
         customer_id: customer.map_or(0, |customer| customer.id),
         removed: customer.is_some_and(|customer| customer.is_removed),
         server: None,
@@ -30,11 +30,11 @@ fn usage_row(book: &UsageBook, of: &Subject, usage: Usage, down: Downtime) -> Us
         sent_bytes: usage.sent_bytes,
         most_phones: usage.most_phones,
         most_calls: usage.most_calls,
-        down_seconds: down.unplanned.as_secs(),
-        planned_down_seconds: down.planned.as_secs(),
-        unknown_seconds: down.unknown.as_secs(),
+        down_seconds: downtime.unplanned.as_secs(),
+        planned_down_seconds: downtime.planned.as_secs(),
+        unknown_seconds: downtime.unknown.as_secs(),
         // Rounding up would turn a short outage into 100.
-        availability_percent: down
+        availability_percent: downtime
             .availability(served)
             .map(|share| (share * 1e6).floor() / 1e4),
     }
@@ -43,21 +43,21 @@ fn usage_row(book: &UsageBook, of: &Subject, usage: Usage, down: Downtime) -> Us
 fn row_of_server(
     book: &UsageBook,
     ServerUsage { subject, usage, .. }: &ServerUsage,
-    down: Downtime,
+    downtime: Downtime,
 ) -> UsageRow {
     let server = Some(subject.name.clone());
     let server_id = Some(subject.id.to_string());
     UsageRow {
         server,
         server_id,
-        ..usage_row(book, subject, *usage, down)
+        ..usage_row(book, subject, *usage, downtime)
     }
 }
 
-fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Option<UsageRow> {
-    let sum = |most: fn(&Usage) -> Option<u32>| {
+fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], downtime: Downtime) -> Option<UsageRow> {
+    let sum = |peak: fn(&Usage) -> Option<u32>| {
         rows.iter()
-            .filter_map(|row| most(&row.usage))
+            .filter_map(|row| peak(&row.usage))
             .reduce(u32::saturating_add)
     };
     let usage = rows
@@ -69,22 +69,24 @@ fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Op
         most_calls: sum(|usage| usage.most_calls),
         ..usage
     };
-    Some(usage_row(book, &rows.first()?.subject, usage, down))
+    Some(usage_row(book, &rows.first()?.subject, usage, downtime))
 }
 
 /// `rows` must be sorted by customer.
 pub(crate) fn with_rows(
     compute: &Compute,
-    of: Month,
+    calendar_month: Month,
     now: Timestamp,
-    month: MonthUsage,
+    report: MonthUsage,
     rows: &[ServerUsage],
 ) -> MonthUsage {
     let book = compute.usage();
-    let down = |row: &ServerUsage| compute.downtime(of, &row.subject.customer, row.subject.id, now);
+    let downtime_of = |row: &ServerUsage| {
+        compute.downtime(calendar_month, &row.subject.customer, row.subject.id, now)
+    };
     let sum = |rows: &[ServerUsage]| {
         rows.iter()
-            .map(down)
+            .map(downtime_of)
             .fold(Downtime::default(), Downtime::and)
     };
     let id_of = |row: &ServerUsage| book.customer_of(&row.subject).map(|customer| customer.id);
@@ -98,8 +100,8 @@ pub(crate) fn with_rows(
             .collect(),
         servers: rows
             .iter()
-            .map(|row| row_of_server(book, row, down(row)))
+            .map(|row| row_of_server(book, row, downtime_of(row)))
             .collect(),
-        ..month
+        ..report
     }
 }

@@ -64,7 +64,7 @@ struct ExportAborted;
 
 pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     let (context, mut query) = search::take(&mut call).await?;
-    let asked: ExportQuery = call.query()?;
+    let parameters: ExportQuery = call.query()?;
     let resumed = call
         .request
         .header(LAST_EVENT_ID)
@@ -72,15 +72,18 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
         .transpose()?;
     query.from = query.from.max(
         resumed
-            .or(asked.from.map(LogIndex::new))
+            .or(parameters.from.map(LogIndex::new))
             .unwrap_or_default(),
     );
     let verified_credential = call.verified_credential()?;
     let slot = call.stream_slot()?;
-    let (contents, format) = if asked.format.as_deref() == Some("proof") {
-        (Contents::Proof(proof(&call, query, &asked)?), Format::Jsonl)
+    let (contents, format) = if parameters.format.as_deref() == Some("proof") {
+        (
+            Contents::Proof(proof(&call, query, &parameters)?),
+            Format::Jsonl,
+        )
     } else {
-        let records = records(&call.app, query, &asked)?;
+        let records = records(&call.app, query, &parameters)?;
         let format = records.format;
         (Contents::Records(Box::new(records)), format)
     };
@@ -114,7 +117,7 @@ fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
         })
 }
 
-fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<ChunkStream, ApiError> {
+fn proof(call: &Call, query: Query, parameters: &ExportQuery) -> Result<ChunkStream, ApiError> {
     if !call.rights()?.reaches_all() {
         let advice =
             "a proof has the records of all customers; ask for format=jsonl to get those of yours";
@@ -133,7 +136,7 @@ fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<ChunkStream, 
         || of.is_some()
         || result.is_some()
         || *is_without_automatic;
-    if is_filtered || asked.follow || asked.pseudonymise {
+    if is_filtered || parameters.follow || parameters.pseudonymise {
         let advice =
             "a proof has whole chapters as they are; send only from, since and until with it";
         return Err(ApiError::invalid_parameter("format", advice));
@@ -141,13 +144,13 @@ fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<ChunkStream, 
     call.app.ports.audit.proof(query).map_err(past::problem)
 }
 
-fn records(app: &App, mut query: Query, asked: &ExportQuery) -> Result<Records, ApiError> {
-    let name = asked.format.as_deref().unwrap_or("jsonl");
+fn records(app: &App, mut query: Query, parameters: &ExportQuery) -> Result<Records, ApiError> {
+    let name = parameters.format.as_deref().unwrap_or("jsonl");
     let format = Format::from_name(name).ok_or_else(|| {
         let advice = format!("'{name}' is not a format; use jsonl, csv, cef, ocsf or proof");
         ApiError::invalid_parameter("format", advice)
     })?;
-    if !asked.follow {
+    if !parameters.follow {
         query.upto = query.upto.min(*app.ports.reads.subscribe().borrow());
     } else if query.filter.until.is_some() || query.upto.get() != u64::MAX {
         return Err(ApiError::invalid_parameter(
@@ -160,7 +163,7 @@ fn records(app: &App, mut query: Query, asked: &ExportQuery) -> Result<Records, 
     Ok(Records {
         query,
         format,
-        pseudonyms: asked.pseudonymise.then_some(Pseudonyms::new(key)),
+        pseudonyms: parameters.pseudonymise.then_some(Pseudonyms::new(key)),
     })
 }
 
@@ -172,20 +175,20 @@ struct Export {
 
 impl Export {
     async fn run(self, contents: Contents) {
-        let written = async {
+        let writing = async {
             match contents {
                 Contents::Proof(chunks) => self.write_proof(chunks).await,
                 Contents::Records(records) => self.write_records(*records).await,
             }
         };
         let mut stop = self.app.stop.clone();
-        let ended = tokio::select! {
-            ended = written => ended,
+        let result = tokio::select! {
+            result = writing => result,
             () = stopped(&mut stop) => Err(ExportAborted),
             () = self.out.closed() => Ok(()),
         };
-        if let Err(broken) = ended {
-            let _ = self.out.send(Err(broken)).await; // The client may have left.
+        if let Err(error) = result {
+            let _ = self.out.send(Err(error)).await; // The client may have left.
         }
     }
 

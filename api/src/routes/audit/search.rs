@@ -12,7 +12,7 @@ use crate::routes::entry_filter::find_subject;
 use crate::routes::past::parse_at;
 use crate::routes::read_context::ReadContext;
 
-/// The parameter names of the fields of [`Shared`].
+/// The parameter names of the fields of [`SearchParameters`].
 const NAMES: [&str; 6] = ["user", "q", "since", "until", "result", "automatic"];
 
 #[derive(Deserialize)]
@@ -29,7 +29,7 @@ struct SearchParameters {
 /// that the caller may see.
 pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiError> {
     let context = ReadContext::of_present(call, "send until for the records up to a time").await?;
-    let of = call
+    let subject = call
         .take_parameter("customer")
         .map(|name| format!("customer:{name}"))
         .or_else(|| call.take_parameter("of"));
@@ -49,7 +49,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
         .filter(is_other)
         .collect::<Vec<_>>()
         .join("&");
-    let given = |text: Option<String>| {
+    let non_empty = |text: Option<String>| {
         text.map(|text| text.trim().to_owned())
             .filter(|text| !text.is_empty())
     };
@@ -57,9 +57,9 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
     let filter = Filter {
         reader: context.view(|views| Reader::of(rights, &views.accounts)),
         audience: rights.audience(),
-        user: given(user).as_deref().map(plain_email),
-        search_terms: given(q).as_deref().map(SearchTerm::parse),
-        of: of
+        user: non_empty(user).as_deref().map(plain_email),
+        search_terms: non_empty(q).as_deref().map(SearchTerm::parse),
+        of: subject
             .map(|typed| context.view(|views| find_subject(views, rights, &typed)))
             .transpose()?,
         result: result.as_deref().map(parse_result).transpose()?,

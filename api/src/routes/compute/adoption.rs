@@ -56,7 +56,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let (mut answer, pools, awaited) = {
         let views = app.ports.reads.views();
-        let shown = ComputeView::new(&views, views.last_accepted_at()).host(host);
+        let host_name = ComputeView::new(&views, views.last_accepted_at()).host(host);
         let pools = views
             .compute
             .host(host)
@@ -64,7 +64,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
             .unwrap_or_default();
         let answer = PoolAdoption {
             log_index: views.applied().get(),
-            host: shown,
+            host: host_name,
             ..PoolAdoption::default()
         };
         (answer, pools, views.compute.awaited_pools(host).to_vec())
@@ -78,21 +78,21 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
             },
         );
     }
-    let mut usual = std::iter::once(ADOPTED.to_owned())
+    let mut default_names = std::iter::once(ADOPTED.to_owned())
         .chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
-    let free = usual.find(|name| pools.iter().all(|pool| pool.name != *name));
+    let free_name = default_names.find(|name| pools.iter().all(|pool| pool.name != *name));
     // A reinstalled host gets its servers back only in a pool of the old name.
     let only = if awaited.len() == 1 {
         awaited.first()
     } else {
         None
     };
-    let former = awaited
+    let former_name = awaited
         .iter()
         .find(|pool| is_at(pool, &path))
         .or(only)
         .map(|pool| pool.name.clone());
-    answer.pool = name.or(former).or(free).unwrap_or_default();
+    answer.pool = name.or(former_name).or(free_name).unwrap_or_default();
     let command = RemoteCommand::AdoptPool {
         pool: PoolRef {
             host,
@@ -142,29 +142,29 @@ async fn fetch_stored_servers(
     }
     // Reading an image in Ceph means mounting it, so read only the one that the path names.
     let is_shared = app.ports.reads.views().compute.is_shared(&place);
-    let one = if is_shared {
+    let image_pool_name = if is_shared {
         ServerId::parse(call.path_value("id")).map(|id| image_pool(&place.pool, id))
     } else {
         None
     };
-    let asked = PoolRef {
+    let pool_to_read = PoolRef {
         host: place.host,
-        pool: one.unwrap_or_else(|| place.pool.clone()),
+        pool: image_pool_name.unwrap_or_else(|| place.pool.clone()),
     };
     let mut holdings = app
         .ports
         .engines
-        .stored_servers(asked)
+        .stored_servers(pool_to_read)
         .await
         .map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
     let is_ours = |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
-    holdings.retain(|held| !(is_shared && is_ours(held.server)));
-    holdings.retain(|held| {
-        compute.source_server(held.server).is_none()
+    holdings.retain(|stored| !(is_shared && is_ours(stored.server)));
+    holdings.retain(|stored| {
+        compute.source_server(stored.server).is_none()
             && compute
                 .images()
-                .all(|added| added.image.id.snapshot().0 != held.server)
+                .all(|added| added.image.id.snapshot().0 != stored.server)
     });
     Ok((place, holdings))
 }
@@ -180,11 +180,11 @@ async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let now = call.app.ports.reads.now();
     let views = call.app.ports.reads.views();
-    let items = holdings.iter().map(|held| {
+    let items = holdings.iter().map(|stored| {
         AdoptionCandidate {
             compute: &views.compute,
             place: &place,
-            held,
+            held: stored,
         }
         .shown()
     });
@@ -231,13 +231,13 @@ impl<'a> AdoptionCandidate<'a> {
 
     /// Whether the pool has a volume that the cluster is neither removing nor testing.
     fn has_volume(self) -> bool {
-        let mut left = self
+        let mut leftover = self
             .compute
             .leftovers()
-            .map(|(left, _)| left)
-            .filter(|left| left.server == self.held.server);
+            .map(|(leftover, _)| leftover)
+            .filter(|leftover| leftover.server == self.held.server);
         self.held.copies.iter().any(|copy| copy.point.is_none())
-            && left.all(|left| matches!(left.remains, LeftoverKind::Snapshot(_)))
+            && leftover.all(|leftover| matches!(leftover.remains, LeftoverKind::Snapshot(_)))
             && self
                 .compute
                 .open_tasks()
@@ -262,7 +262,7 @@ impl<'a> AdoptionCandidate<'a> {
                 && self
                     .compute
                     .leftovers()
-                    .all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
+                    .all(|(leftover, _)| leftover.remains != LeftoverKind::Snapshot(id))
                 && self
                     .compute
                     .open_tasks()
@@ -353,8 +353,8 @@ impl<'a> AdoptionCandidate<'a> {
         }
     }
 
-    /// The new copies, the oldest first. One without a manifest gets the `usual` settings.
-    fn copies(self, usual: &ServerSpec, cluster: ClusterId) -> Vec<FoundRecoveryPoint> {
+    /// The new copies, the oldest first. One without a manifest gets `default_spec`.
+    fn copies(self, default_spec: &ServerSpec, cluster: ClusterId) -> Vec<FoundRecoveryPoint> {
         let manifests = Manifests {
             compute: self.compute,
             cluster,
@@ -374,9 +374,10 @@ impl<'a> AdoptionCandidate<'a> {
                 label: manifest
                     .as_ref()
                     .and_then(|manifest| manifest.label.clone()),
-                spec: manifest
-                    .as_ref()
-                    .map_or_else(|| usual.clone(), |manifest| manifests.spec_in(manifest)),
+                spec: manifest.as_ref().map_or_else(
+                    || default_spec.clone(),
+                    |manifest| manifests.spec_in(manifest),
+                ),
                 bytes: None,
             },
         );
@@ -399,22 +400,22 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let app = call.app.clone();
     let write = call.write()?;
-    let typed = call.path_value("id").to_owned();
-    let held = holdings
+    let requested_id = call.path_value("id").to_owned();
+    let stored = holdings
         .iter()
-        .find(|held| ServerId::parse(&typed) == Some(held.server));
-    let held = held.ok_or(Refused::NotFound("virtual server", typed))?;
+        .find(|stored| ServerId::parse(&requested_id) == Some(stored.server));
+    let stored = stored.ok_or(Refused::NotFound("virtual server", requested_id))?;
     let (mut spec, is_new_server, left_behind, mut index) = {
         let views = app.ports.reads.views();
-        let found = AdoptionCandidate {
+        let candidate = AdoptionCandidate {
             compute: &views.compute,
             place: &place,
-            held,
+            held: stored,
         };
         (
-            found.spec(),
-            found.has_volume() && !found.is_known(),
-            found.has_old_volume(),
+            candidate.spec(),
+            candidate.has_volume() && !candidate.is_known(),
+            candidate.has_old_volume(),
             views.applied(),
         )
     };
@@ -441,14 +442,14 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         let command = match keep_settings {
             true => RemoteCommand::KeepSettings(Trusted::Adopt(
                 place.clone(),
-                held.server,
-                held.epoch,
+                stored.server,
+                stored.epoch,
                 Box::new(new),
             )),
             false => RemoteCommand::AdoptServer {
                 pool: place.clone(),
-                id: held.server,
-                epoch: held.epoch,
+                id: stored.server,
+                epoch: stored.epoch,
                 server: Box::new(new),
             },
         };
@@ -457,20 +458,20 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     if left_behind {
         let command = CommandBody::compute(ComputeCommand::LeaveBehind {
             pool: place.clone(),
-            server: held.server,
+            server: stored.server,
         });
         index = write.submit(&app.ports, command).await?;
     }
-    let given = spec.clone();
+    let requested_spec = spec.clone();
     let copies = {
         let compute = &app.ports.reads.views().compute;
         spec = compute
-            .server(held.server)
+            .server(stored.server)
             .map_or(spec, |server| server.profile.clone());
         AdoptionCandidate {
             compute,
             place: &place,
-            held,
+            held: stored,
         }
         .copies(&spec, app.ports.engines.cluster())
     };
@@ -497,7 +498,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
             name,
             server: is_new_server,
             left_behind,
-            dropped: dropped(&given, &spec, false),
+            dropped: dropped(&requested_spec, &spec, false),
             ..listed
         },
     )

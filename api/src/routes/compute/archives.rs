@@ -64,22 +64,28 @@ struct ExportQuery {
 }
 
 async fn export_server(mut call: Call) -> Result<Response, ApiError> {
-    if let ExportQuery { point: Some(typed) } = call.query()? {
+    if let ExportQuery {
+        point: Some(point_name),
+    } = call.query()?
+    {
         call.catch_up_with_log().await;
         let point = readable_point(
             &call.app.ports.reads.views(),
             call.rights()?,
             call.path_value("vps"),
-            &typed,
+            &point_name,
         )?;
         return export_point(call, point).await;
     }
-    let visit = ServerAccess::of_server(&mut call).await?;
+    let server_access = ServerAccess::of_server(&mut call).await?;
     let (pool, manifest) = {
-        let cluster = visit.app.ports.engines.cluster();
-        let views = visit.app.ports.reads.views();
-        let gone = || Refused::NotFound("virtual server", visit.server().to_string());
-        let server = views.compute.server(visit.server()).ok_or_else(gone)?;
+        let cluster = server_access.app.ports.engines.cluster();
+        let views = server_access.app.ports.reads.views();
+        let not_found = || Refused::NotFound("virtual server", server_access.server().to_string());
+        let server = views
+            .compute
+            .server(server_access.server())
+            .ok_or_else(not_found)?;
         (
             server.place.pool.clone(),
             Manifests {
@@ -91,8 +97,16 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     };
     let name = format!("{}.tar.zst", manifest.name);
     let request = SessionRequest::Archive(ArchiveSession::Export(pool, Box::new(manifest)));
-    let session = visit.enter(GuestAccess::Export(None), request).await?;
-    attachment(visit, session, call.request.connection.disconnect, &name).await
+    let session = server_access
+        .enter(GuestAccess::Export(None), request)
+        .await?;
+    attachment(
+        server_access,
+        session,
+        call.request.connection.disconnect,
+        &name,
+    )
+    .await
 }
 
 async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
@@ -100,8 +114,8 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
     let point = {
         let views = call.app.ports.reads.views();
         let rights = call.rights()?;
-        let typed = call.path_value("point");
-        let id = find_point(&views, rights, typed)?;
+        let id_prefix = call.path_value("point");
+        let id = find_point(&views, rights, id_prefix)?;
         let server = views
             .compute
             .points()
@@ -113,15 +127,15 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, ApiError> {
-    let visit = ServerAccess::new(
+    let server_access = ServerAccess::new(
         &mut call,
         point.server,
         point.profile.customer.clone(),
         point.place.host,
     )?;
     let manifest = {
-        let cluster = visit.app.ports.engines.cluster();
-        let views = visit.app.ports.reads.views();
+        let cluster = server_access.app.ports.engines.cluster();
+        let views = server_access.app.ports.reads.views();
         Box::new(
             Manifests {
                 compute: &views.compute,
@@ -132,15 +146,23 @@ async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, 
     };
     let name = format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string());
     let pool = point.place.pool.clone();
-    visit.record(GuestAccess::Export(Some(point.id))).await?;
-    let request = match visit.repository_of(&point).await? {
+    server_access
+        .record(GuestAccess::Export(Some(point.id)))
+        .await?;
+    let request = match server_access.repository_of(&point).await? {
         Some(access) => {
             SessionRequest::Repository(access, RepositorySession::Export(pool, manifest))
         }
         None => SessionRequest::Archive(ArchiveSession::Export(pool, manifest)),
     };
-    let session = visit.open(request).await?;
-    attachment(visit, session, call.request.connection.disconnect, &name).await
+    let session = server_access.open(request).await?;
+    attachment(
+        server_access,
+        session,
+        call.request.connection.disconnect,
+        &name,
+    )
+    .await
 }
 
 #[derive(Deserialize)]
@@ -249,7 +271,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     let nic = nic_for(
         manifest
             .as_ref()
-            .is_none_or(|other_manifest| !other_manifest.nics.is_empty()),
+            .is_none_or(|manifest| !manifest.nics.is_empty()),
         wanted,
         query.isolated,
     )?;
@@ -258,8 +280,8 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     call.hide_body()?;
     let app = call.app.clone();
     let write = call.write()?;
-    let given = new.spec.clone();
-    let original = manifest.as_ref().map(|other_manifest| other_manifest.id);
+    let requested_spec = new.spec.clone();
+    let original = manifest.as_ref().map(|manifest| manifest.id);
     let import = Box::new(NewImport {
         new,
         host,
@@ -277,7 +299,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     let task = started.task.as_deref().and_then(TaskId::parse);
     let task = task.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
     started.dropped = original
-        .map(|_| dropped_in(&app, &started, &given, is_owner_chosen))
+        .map(|_| dropped_in(&app, &started, &requested_spec, is_owner_chosen))
         .unwrap_or_default();
     drop(slot);
     let rest = std::mem::replace(parts, stream::empty().boxed());
@@ -336,7 +358,7 @@ fn incoming_server(
 pub(super) fn dropped_in(
     app: &App,
     started: &StartedTask,
-    given: &ServerSpec,
+    requested: &ServerSpec,
     is_owner_chosen: bool,
 ) -> Vec<String> {
     let compute = &app.ports.reads.views().compute;
@@ -346,15 +368,19 @@ pub(super) fn dropped_in(
         .and_then(TaskId::parse)
         .and_then(|task| compute.task(task));
     task.and_then(|task| task.profile.as_ref())
-        .map(|made| dropped(given, made, is_owner_chosen))
+        .map(|created| dropped(requested, created, is_owner_chosen))
         .unwrap_or_default()
 }
 
-pub(super) fn dropped(given: &ServerSpec, made: &ServerSpec, is_owner_chosen: bool) -> Vec<String> {
-    let owner = (!is_owner_chosen && given.customer != made.customer).then_some("partition");
+pub(super) fn dropped(
+    requested: &ServerSpec,
+    created: &ServerSpec,
+    is_owner_chosen: bool,
+) -> Vec<String> {
+    let owner = (!is_owner_chosen && requested.customer != created.customer).then_some("partition");
     owner
         .into_iter()
-        .chain(dropped_settings(given, made))
+        .chain(dropped_settings(requested, created))
         .map(str::to_owned)
         .collect()
 }
@@ -391,7 +417,7 @@ async fn fill_volume(
     };
     let (subject, at, epoch, limit) =
         found.ok_or_else(|| Refused::NotFound("task", task.to_string()))?;
-    let visit = ServerAccess::new(call, subject.id, subject.customer, at.host)?
+    let server_access = ServerAccess::new(call, subject.id, subject.customer, at.host)?
         .needing(Privilege::ServerEdit);
     let epoch_token = EpochToken {
         server: subject.id,
@@ -402,19 +428,20 @@ async fn fill_volume(
         Some(bytes) => ArchiveSession::ImportWithin(at.pool, epoch_token, bytes),
         None => ArchiveSession::Import(at.pool, epoch_token),
     };
-    send_archive(&visit, request, body).await
+    send_archive(&server_access, request, body).await
 }
 
 /// Sends the archive to the engine service. The result is empty if the archive is a server's
 /// export, and not a machine's root file system.
 async fn send_archive(
-    visit: &ServerAccess,
+    server_access: &ServerAccess,
     request: ArchiveSession,
     body: &mut BodyParts,
 ) -> Result<ImportResult, ApiError> {
-    let session = visit.open(SessionRequest::Archive(request)).await?;
-    let said = send_body(visit, session, body).await?;
-    said.map(|json| serde_json::from_slice(&json).unwrap_or_default())
+    let session = server_access.open(SessionRequest::Archive(request)).await?;
+    let reply = send_body(server_access, session, body).await?;
+    reply
+        .map(|json| serde_json::from_slice(&json).unwrap_or_default())
         .map_err(|problem| {
             // A damaged file is reported as the caller's error, not the host's.
             let code = if problem.code == ProblemCode::CorruptStream {

@@ -72,7 +72,7 @@ fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
         form.keep_monthly,
     ];
     let [_, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
-    let asked = if counts == [None; 4] {
+    let requested = if counts == [None; 4] {
         Retention::BY_TIME
     } else {
         Retention {
@@ -83,8 +83,8 @@ fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
         }
     };
     Ok(Retention {
-        last: last_kept(asked, form.keep_recent, form.keep_last)?,
-        ..asked
+        last: last_kept(requested, form.keep_recent, form.keep_last)?,
+        ..requested
     })
 }
 
@@ -93,12 +93,12 @@ async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     let sees_all = call.rights()?.reaches_all();
     context.json(&context.view(|views| {
-        let is_seen =
+        let is_visible =
             |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
         let items = views
             .compute
             .datasets()
-            .filter(is_seen)
+            .filter(is_visible)
             .map(|dataset| ComputeView::new(views, now).dataset(dataset));
         List::whole(items.collect(), views.applied(), now)
     }))
@@ -214,17 +214,17 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         }
         // A name refers to the existing server of that name. If there is none, it refers to deleted
         // servers of that name, since backups outlive their server.
-        let living = server.as_deref().and_then(|typed| views.compute.server(super::find_server(views, rights, typed).ok()?));
-        let is_meant = |point: &RecoveryPoint, typed: &String| match living {
-            Some(living) => views.compute.belongs_to(point, living),
-            None => views.compute.is_of_deleted_server_named(point, typed) || ServerId::parse(typed) == Some(point.server),
+        let existing_server = server.as_deref().and_then(|name_or_id| views.compute.server(super::find_server(views, rights, name_or_id).ok()?));
+        let is_of_server = |point: &RecoveryPoint, name_or_id: &String| match existing_server {
+            Some(existing_server) => views.compute.belongs_to(point, existing_server),
+            None => views.compute.is_of_deleted_server_named(point, name_or_id) || ServerId::parse(name_or_id) == Some(point.server),
         };
-        let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.customer)).collect();
-        all.retain(|point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
-        all.retain(|point| server.as_ref().is_none_or(|typed| is_meant(point, typed)));
-        all.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
-        let shown = ComputeView::new(views, now);
-        Ok(paginate(&call.pages, shown, all, page, |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
+        let mut backups: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.customer)).collect();
+        backups.retain(|point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|wanted| wanted == name)));
+        backups.retain(|point| server.as_ref().is_none_or(|name_or_id| is_of_server(point, name_or_id)));
+        backups.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
+        let compute_view = ComputeView::new(views, now);
+        Ok(paginate(&call.pages, compute_view, backups, page, |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| compute_view.point(point)))
     })?)
 }
 
@@ -272,7 +272,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let nic = (!isolated).then_some(nic);
     let app = call.app.clone();
     let customer = customer.as_deref().map(plain_name);
-    let given = app
+    let original_spec = app
         .ports
         .reads
         .views()
@@ -308,8 +308,8 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         (false, new) => ComputeCommand::Remote(RemoteCommand::RestoreInto(new)),
     };
     let mut started = call.start_task(command).await?;
-    started.dropped = given
-        .map(|given| dropped_in(&app, &started, &given, true))
+    started.dropped = original_spec
+        .map(|original_spec| dropped_in(&app, &started, &original_spec, true))
         .unwrap_or_default();
     super::accepted(&started, &started)
 }

@@ -51,11 +51,11 @@ const MAX_BODY_BYTES: usize = 64 * MAX_BATCH_SERVERS + MAX_COMMAND_BYTES;
 /// The most bytes of the command of an update, as JSON.
 const MAX_COMMAND_BYTES: usize = 16 << 10;
 
-fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<ServerId>, ApiError> {
-    if !(1..=MAX_BATCH_SERVERS).contains(&typed.len()) {
+fn find_servers(call: &Call, name_or_id: &[String]) -> Result<Vec<ServerId>, ApiError> {
+    if !(1..=MAX_BATCH_SERVERS).contains(&name_or_id.len()) {
         let advice = format!(
             "it has {} servers; name 1 to {MAX_BATCH_SERVERS}, as in [\"pbx1\", \"pbx2\"]",
-            typed.len()
+            name_or_id.len()
         );
         return Err(ApiError::invalid_field("vps", advice));
     }
@@ -65,14 +65,14 @@ fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<ServerId>, ApiError
         .compute
         .servers()
         .filter(|server| rights.reaches(&server.profile.customer));
-    let named = BTreeMap::from_iter(visible.map(|server| (&server.profile.name, server.id)));
-    typed
+    let ids_by_name = BTreeMap::from_iter(visible.map(|server| (&server.profile.name, server.id)));
+    name_or_id
         .iter()
-        .map(|typed| {
-            named
-                .get(typed)
+        .map(|name_or_id| {
+            ids_by_name
+                .get(name_or_id)
                 .copied()
-                .map_or_else(|| find_server(&views, rights, typed), Ok)
+                .map_or_else(|| find_server(&views, rights, name_or_id), Ok)
         })
         .collect()
 }
@@ -117,7 +117,7 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         request_missing_bridge_reports(&app).await;
     }
     let may_enter = call.rights()?.has(Privilege::ServerEnter);
-    let asked = match update_command(&app, work, may_enter, form).await? {
+    let batch_command = match update_command(&app, work, may_enter, form).await? {
         Some(command) => BatchCommand::Update {
             command,
             idle_seconds: work.idle_seconds.unwrap_or(0),
@@ -128,7 +128,7 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     write
         .submit(
             &app.ports,
-            CommandBody::compute(ComputeCommand::Batch(asked)),
+            CommandBody::compute(ComputeCommand::Batch(batch_command)),
         )
         .await?;
     let now = app.ports.reads.now();
@@ -199,7 +199,7 @@ async fn update_command(
         return Ok(None);
     };
     let json = serde_json::to_vec(&command).unwrap_or_default();
-    if json.len() > MAX_COMMAND_BYTES || command.iter().any(|word| word.contains('\0')) {
+    if json.len() > MAX_COMMAND_BYTES || command.iter().any(|argument| argument.contains('\0')) {
         let advice = RefusalText::advised(
             "it may have 16 KiB of text",
             "copy a longer script in with `palisade server cp`",
@@ -221,9 +221,9 @@ async fn update_command(
 async fn show_output(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let rights = call.rights()?;
-    let typed = call.path_value("vps");
+    let server_name = call.path_value("vps");
     let sealed = context.view(|views| {
-        let server = find_server(views, rights, typed)?;
+        let server = find_server(views, rights, server_name)?;
         let compute = &views.compute;
         let task = compute
             .batch(batch_from_path(&call, views)?)
@@ -231,8 +231,8 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
         let run = task
             .filter(|task| compute.snapshot_before(task).is_some())
             .and_then(Task::command_run);
-        let run =
-            run.ok_or_else(|| Refused::NotFound("output of the update of", typed.to_owned()))?;
+        let run = run
+            .ok_or_else(|| Refused::NotFound("output of the update of", server_name.to_owned()))?;
         Ok::<_, ApiError>(run.output.clone())
     })?;
     let bytes = match sealed {

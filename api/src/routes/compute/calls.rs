@@ -100,8 +100,8 @@ struct ListQuery {
     format: Option<String>,
 }
 
-fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiError> {
-    match typed
+fn text(parameter: &str, value: Option<String>) -> Result<Option<String>, ApiError> {
+    match value
         .as_deref()
         .map(str::trim)
         .filter(|text| !text.is_empty())
@@ -116,10 +116,10 @@ fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiErr
     }
 }
 
-fn micros(parameter: &str, typed: Option<String>) -> Result<Option<u64>, ApiError> {
-    let Some(typed) = typed else { return Ok(None) };
-    let advice = format!("{typed:?} is not a time; use one such as 2026-03-01T08:00:00Z");
-    let time = instant(&typed).ok_or_else(|| ApiError::invalid_parameter(parameter, advice))?;
+fn micros(parameter: &str, value: Option<String>) -> Result<Option<u64>, ApiError> {
+    let Some(value) = value else { return Ok(None) };
+    let advice = format!("{value:?} is not a time; use one such as 2026-03-01T08:00:00Z");
+    let time = instant(&value).ok_or_else(|| ApiError::invalid_parameter(parameter, advice))?;
     Ok(Some(time.nanos() / 1_000))
 }
 
@@ -137,7 +137,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         limit,
         format,
     } = call.query()?;
-    let (is_csv, usual, most) = match format.as_deref() {
+    let (is_csv, default_limit, max_limit) = match format.as_deref() {
         None | Some("json") => (false, USUAL_CALLS, MAX_CALLS),
         Some("csv") => (true, MAX_EXPORTED, MAX_EXPORTED),
         Some(other) => {
@@ -147,11 +147,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             ));
         }
     };
-    let limit = limit.unwrap_or(usual);
-    if !(1..=most).contains(&limit) {
+    let limit = limit.unwrap_or(default_limit);
+    if !(1..=max_limit).contains(&limit) {
         return Err(ApiError::invalid_parameter(
             "limit",
-            format!("{limit} is not from 1 to {most}"),
+            format!("{limit} is not from 1 to {max_limit}"),
         ));
     }
     let after_until = micros("until", until)?.map(|until| CallRecord::id_prefix(until + 1_000));
@@ -307,7 +307,7 @@ async fn quality(mut call: Call) -> Result<Response, ApiError> {
             sums.entry(point.at.0.clone()).or_default().add(point);
         }
     }
-    let shown = |(at, sum): (_, QualityPoint)| QualityPoint {
+    let to_point = |(at, sum): (_, QualityPoint)| QualityPoint {
         at: api_types::Time(at),
         mos: sum.mos.map(|mos| (mos * 100.0).round() / 100.0),
         ..sum
@@ -317,7 +317,7 @@ async fn quality(mut call: Call) -> Result<Response, ApiError> {
         .map(|((side, address), sums)| QualitySeries {
             side,
             address,
-            points: sums.into_iter().map(shown).collect(),
+            points: sums.into_iter().map(to_point).collect(),
         });
     let mut series = Vec::from_iter(series);
     QualitySeries::keep_worst(&mut series);

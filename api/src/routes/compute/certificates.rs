@@ -73,8 +73,8 @@ fn state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
         }
         _ if certificate.server.is_none() => CertificateState::Issued,
         None => CertificateState::Installing,
-        Some(seen) if seen.problem.is_some() => CertificateState::Failed,
-        Some(seen) if seen.is_in_use => CertificateState::InUse,
+        Some(installed) if installed.problem.is_some() => CertificateState::Failed,
+        Some(installed) if installed.is_in_use => CertificateState::InUse,
         Some(_) => CertificateState::Installed,
     }
 }
@@ -90,15 +90,16 @@ fn row(
             .server
             .map_or(SYSTEM, |server| &server.profile.customer),
     )
-    .filter(|candidate| rights.reaches(candidate))?;
-    let of_order = certificate
-        .record
-        .failed
-        .as_ref()
-        .map(|failed| match &failed.hook_problem {
-            Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
-            Some(_) | None => failed.problem.clone(),
-        });
+    .filter(|customer| rights.reaches(customer))?;
+    let order_problem =
+        certificate
+            .record
+            .failed
+            .as_ref()
+            .map(|failed| match &failed.hook_problem {
+                Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
+                Some(_) | None => failed.problem.clone(),
+            });
     let is_held = certificate.limited_until() > Some(now);
     let is_rate_limited = is_held
         || certificate
@@ -106,7 +107,7 @@ fn row(
             .failed
             .as_ref()
             .is_some_and(CertificateFailed::is_rate_limited);
-    let of_order = of_order.or_else(|| {
+    let order_problem = order_problem.or_else(|| {
         is_held.then(|| "a rate limit of the CA holds up new names of this domain".to_owned())
     });
     Some(types::Certificate {
@@ -128,7 +129,7 @@ fn row(
         next_order_at: Some(certificate.next_order())
             .filter(|at| now < *at)
             .map(Into::into),
-        problem: of_order
+        problem: order_problem
             .or_else(|| certificate.installed()?.problem.clone())
             .map(|text| escape_for_display(&text)),
     })
@@ -140,7 +141,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
-    let part = plain_dns_name(&q.unwrap_or_default());
+    let search_text = plain_dns_name(&q.unwrap_or_default());
     context.json(&context.view(|views| {
         let mut rows = Vec::from_iter(
             views
@@ -154,7 +155,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 .iter()
                 .chain(&certificate.server)
                 .chain([&certificate.customer])
-                .any(|name| name.contains(&part))
+                .any(|name| name.contains(&search_text))
         });
         rows.sort_by_cached_key(|certificate| {
             (certificate.problem.is_none(), certificate.server.clone())
@@ -231,7 +232,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
         eab_hmac_key,
     } = call.json().await?;
     let binding = match [eab_key_id, eab_hmac_key]
-        .map(|candidate| candidate.filter(|text| !text.trim().is_empty()))
+        .map(|value| value.filter(|text| !text.trim().is_empty()))
     {
         [Some(id), Some(key)] => call.hide_body().map(|()| Some((id, key)))?,
         [None, None] => None,
@@ -264,8 +265,8 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
             .compute
             .acme()
             .is_some_and(was_inside);
-    let [directory_ca, dns_hook] = [directory_ca, dns_hook]
-        .map(|other_dns_hook| other_dns_hook.filter(|text| !text.is_empty()));
+    let [directory_ca, dns_hook] =
+        [directory_ca, dns_hook].map(|value| value.filter(|text| !text.is_empty()));
     let settings = AcmeSettings {
         directory,
         email: plain_email(&email),
@@ -292,8 +293,8 @@ async fn show_names(mut call: Call) -> Result<Response, ApiError> {
     let customer = short_name(call.path_value("partition"));
     let rights = call.rights()?;
     let names = context.view(|views| {
-        let is_seen = views.accounts.has_customer(&customer) && rights.reaches(&customer);
-        is_seen.then(|| views.compute.certificate_names(&customer).to_vec())
+        let is_visible = views.accounts.has_customer(&customer) && rights.reaches(&customer);
+        is_visible.then(|| views.compute.certificate_names(&customer).to_vec())
     });
     context.json(&CertificateNames {
         names: names.ok_or(Refused::NotFound("customer", customer))?,

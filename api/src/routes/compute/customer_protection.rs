@@ -211,16 +211,16 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-fn parse_networks(typed: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
-    let parse = |typed: &String| match typed.trim().parse::<std::net::IpAddr>() {
+fn parse_networks(input: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
+    let parse = |input: &String| match input.trim().parse::<std::net::IpAddr>() {
         Ok(address) => Ok(address.into()),
         Err(_) => parse_field(
             "networks",
-            typed,
+            input,
             "an address or a network such as 203.0.113.0/24",
         ),
     };
-    typed.iter().map(parse).collect()
+    input.iter().map(parse).collect()
 }
 
 async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
@@ -247,7 +247,7 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
             call.is_confirmed,
         )?;
     }
-    let listed = CustomerCommand::List {
+    let command = CustomerCommand::List {
         list,
         networks,
         seconds,
@@ -257,7 +257,7 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
         StatusCode::CREATED,
         ComputeCommand::Customer {
             name: customer,
-            command: listed,
+            command,
         },
     )
     .await
@@ -267,7 +267,7 @@ async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
     let list = list_of(&call)?;
     let PostCustomerRemoval { networks } = call.json().await?;
-    let delisted = CustomerCommand::Delist {
+    let command = CustomerCommand::Delist {
         list,
         networks: parse_networks(&networks)?,
     };
@@ -275,7 +275,7 @@ async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
         StatusCode::OK,
         ComputeCommand::Customer {
             name: customer,
-            command: delisted,
+            command,
         },
     )
     .await

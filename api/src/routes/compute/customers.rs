@@ -100,7 +100,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiError> {
     let name = short_name(call.path_value("partition"));
     let app = call.app.clone();
-    let within = call.wait();
+    let max_wait = call.wait();
     let is_removal = matches!(command, CustomerCommand::Remove | CustomerCommand::Purge(_));
     let index = call
         .submit(CommandBody::compute(ComputeCommand::Customer {
@@ -112,12 +112,12 @@ async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiErr
         true => !views.accounts.has_customer(&name),
         false => servers_of(views, &name).all(|server| is_settled(views, server)),
     };
-    waiting::until(&app, within, is_done).await;
+    waiting::until(&app, max_wait, is_done).await;
     let views = app.ports.reads.views();
-    let names = |is_meant: &dyn Fn(ServerPhase) -> bool| {
-        let meant =
-            servers_of(&views, &name).filter(|server| is_meant(views.compute.state_of(server)));
-        meant.map(|server| server.profile.name.clone()).collect()
+    let names = |matches_phase: &dyn Fn(ServerPhase) -> bool| {
+        let matching = servers_of(&views, &name)
+            .filter(|server| matches_phase(views.compute.state_of(server)));
+        matching.map(|server| server.profile.name.clone()).collect()
     };
     let changed = CustomerChanged {
         log_index: index.get(),

@@ -59,7 +59,11 @@ pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
 }
 
 /// Finds the last deleted server of a name, or else one by the first digits of its id.
-fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
+fn find_server(
+    views: &ReadModels,
+    rights: &Rights,
+    name_or_id: &str,
+) -> Result<ServerId, ApiError> {
     let visible = || {
         views
             .compute
@@ -67,13 +71,13 @@ fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<Serve
             .filter(|kept| rights.reaches(&kept.server.profile.customer))
     };
     let last = visible()
-        .filter(|kept| kept.server.profile.name == typed)
+        .filter(|kept| kept.server.profile.name == name_or_id)
         .max_by_key(|kept| kept.deleted_at);
     let by_id = || {
         find_by_prefix(
             "deleted server",
             visible().map(|kept| kept.server.id),
-            typed,
+            name_or_id,
         )
     };
     last.map_or_else(by_id, |kept| Ok(kept.server.id))
@@ -98,12 +102,14 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
             .compute
             .kept_servers()
             .filter(|kept| rights.reaches(&kept.server.profile.customer));
-        let mut all = Vec::from_iter(visible);
-        let shown = ComputeView::new(views, now);
-        all.sort_by_key(|kept| Reverse(kept.deleted_at));
+        let mut kept_servers = Vec::from_iter(visible);
+        let compute_view = ComputeView::new(views, now);
+        kept_servers.sort_by_key(|kept| Reverse(kept.deleted_at));
         Ok::<_, ApiError>(
-            paginate(&call.pages, shown, all, page, |kept| kept.server.id)
-                .map(|kept| shown.deleted_server(kept)),
+            paginate(&call.pages, compute_view, kept_servers, page, |kept| {
+                kept.server.id
+            })
+            .map(|kept| compute_view.deleted_server(kept)),
         )
     })?)
 }
@@ -134,10 +140,11 @@ fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> 
 }
 
 /// Finds the last removed customer of a name, or else one by its id.
-fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
-    let name = short_name(typed);
+fn find_customer(views: &ReadModels, name_or_id: &str) -> Option<KeptCustomer> {
+    let name = short_name(name_or_id);
     let by_id = || {
-        removed_customers(views).find(|customer| customer.removed_at.nanos().to_string() == typed)
+        removed_customers(views)
+            .find(|customer| customer.removed_at.nanos().to_string() == name_or_id)
     };
     removed_customers(views)
         .find(|customer| customer.name == name)
@@ -159,34 +166,38 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let all = if rights.reaches_all() {
+        let customers = if rights.reaches_all() {
             removed_customers(views).collect()
         } else {
             Vec::new()
         };
-        let shown = ComputeView::new(views, now);
+        let compute_view = ComputeView::new(views, now);
         Ok::<_, ApiError>(
-            paginate(&call.pages, shown, all, page, |customer: &&KeptCustomer| {
-                customer.removed_at.nanos()
-            })
-            .map(|customer| shown.removed_customer(customer)),
+            paginate(
+                &call.pages,
+                compute_view,
+                customers,
+                page,
+                |customer: &&KeptCustomer| customer.removed_at.nanos(),
+            )
+            .map(|customer| compute_view.removed_customer(customer)),
         )
     })?)
 }
 
 async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
-    let kept = customer_in_path(&mut call).await?;
+    let kept_customer = customer_in_path(&mut call).await?;
     let PostUndelete { name } = call.optional_json().await?;
-    let name = name.map_or_else(|| kept.name.clone(), |typed| short_name(&typed));
+    let name = name.map_or_else(|| kept_customer.name.clone(), |typed| short_name(&typed));
     let app = call.app.clone();
-    let within = call.wait();
+    let max_wait = call.wait();
     let undelete = CustomerCommand::Undelete {
-        removed_at: kept.removed_at,
+        removed_at: kept_customer.removed_at,
         new_name: Some(name.clone()),
     };
     let index = call
         .submit(CommandBody::compute(ComputeCommand::Customer {
-            name: kept.name,
+            name: kept_customer.name,
             command: undelete,
         }))
         .await?;
@@ -194,20 +205,20 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
         views
             .compute
             .kept_customers()
-            .all(|customer| customer.removed_at != kept.removed_at)
-            && kept
+            .all(|customer| customer.removed_at != kept_customer.removed_at)
+            && kept_customer
                 .servers
                 .keys()
                 .filter_map(|id| views.compute.server(*id))
                 .all(|server| is_settled(views, server))
     };
-    waiting::until(&app, within, is_done).await;
+    waiting::until(&app, max_wait, is_done).await;
     let views = app.ports.reads.views();
-    let back = kept
+    let restored = kept_customer
         .servers
         .keys()
         .filter_map(|id| views.compute.server(*id));
-    let left_out = kept
+    let left_out = kept_customer
         .servers
         .keys()
         .filter_map(|id| views.compute.kept_server(*id));
@@ -216,9 +227,9 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
         suspended: views.accounts.suspension(&name).is_some(),
         name,
         complete: is_done(&views),
-        servers: back.map(|server| server.profile.name.clone()).collect(),
+        servers: restored.map(|server| server.profile.name.clone()).collect(),
         left_out: left_out
-            .map(|kept| kept.server.profile.name.clone())
+            .map(|kept_customer| kept_customer.server.profile.name.clone())
             .collect(),
     };
     respond::json(StatusCode::ACCEPTED, &answer)

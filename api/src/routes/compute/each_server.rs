@@ -46,9 +46,9 @@ impl TaskPerServer {
         &mut self,
         id: ServerId,
         name: &str,
-        next: ServerAction,
+        action: ServerAction,
     ) -> Result<(), ApiError> {
-        match next {
+        match action {
             ServerAction::Follow(task) => self.tasks.push(task),
             ServerAction::LeftOut(reason) => {
                 self.skip(id, name, SkippedServer::SWITCHED_OFF, &reason.into())
@@ -76,10 +76,10 @@ impl TaskPerServer {
         &mut self,
         id: ServerId,
         name: &str,
-        next: Result<ServerAction, ApiError>,
+        action: Result<ServerAction, ApiError>,
     ) -> Result<(), ApiError> {
-        let started = match next {
-            Ok(next) => self.start(id, name, next).await,
+        let started = match action {
+            Ok(action) => self.start(id, name, action).await,
             Err(error) => Err(error),
         };
         match started {

@@ -33,25 +33,25 @@ pub(in crate::routes) const ROUTES: &[Route] =
 const MAX_COMMAND_BYTES: usize = 128 << 10;
 
 async fn open_websocket(mut call: Call) -> Result<Response, ApiError> {
-    let visit = ServerAccess::of_server(&mut call).await?;
+    let server_access = ServerAccess::of_server(&mut call).await?;
     websocket::accept(call, "use `palisade server exec`", async move |socket| {
-        serve(&visit, socket).await
+        serve(&server_access, socket).await
     })
 }
 
-async fn serve(visit: &ServerAccess, socket: Socket) {
+async fn serve(server_access: &ServerAccess, socket: Socket) {
     let (mut to_client, mut from_client) = socket.split();
     let session = async {
-        let GuestSession { input, output } = start_command(visit, &mut from_client).await?;
+        let GuestSession { input, output } = start_command(server_access, &mut from_client).await?;
         tokio::select! {
             error = forward_input(&mut from_client, input) => Err(error),
-            result = forward_output(output, &mut to_client, visit.app.limits.heartbeat) => result,
+            result = forward_output(output, &mut to_client, server_access.app.limits.heartbeat) => result,
         }
     };
     // The session is dropped here, which ends the command if it still runs.
     let result = tokio::select! {
         biased;
-        error = visit.ended() => Err(error),
+        error = server_access.ended() => Err(error),
         result = session => result,
     };
     // The error is sent in the same form as `Frame::Failed`, but with the API's error code.
@@ -68,7 +68,7 @@ async fn serve(visit: &ServerAccess, socket: Socket) {
 }
 
 async fn start_command(
-    visit: &ServerAccess,
+    server_access: &ServerAccess,
     from_client: &mut SplitStream<Socket>,
 ) -> Result<GuestSession, ApiError> {
     let unreadable = |why: &str| {
@@ -79,7 +79,7 @@ async fn start_command(
         )
     };
     let Ok(Some(Ok(Message::Text(text)))) =
-        timeout(visit.app.limits.body_time, from_client.next()).await
+        timeout(server_access.app.limits.body_time, from_client.next()).await
     else {
         return Err(unreadable("is missing"));
     };
@@ -97,8 +97,8 @@ async fn start_command(
         },
         None => GuestAccess::Shell { user },
     };
-    visit
-        .enter(access, SessionRequest::Exec(visit.server(), exec))
+    server_access
+        .enter(access, SessionRequest::Exec(server_access.server(), exec))
         .await
 }
 

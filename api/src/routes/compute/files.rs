@@ -59,14 +59,14 @@ struct OutputQuery {
 
 async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     let OutputQuery { follow } = call.query()?;
-    let visit = ServerAccess::of_server(&mut call).await?;
+    let server_access = ServerAccess::of_server(&mut call).await?;
     let request = SessionRequest::Output {
-        server: visit.server(),
+        server: server_access.server(),
         follows: follow,
     };
-    let session = visit.enter(GuestAccess::Output, request).await?;
+    let session = server_access.enter(GuestAccess::Output, request).await?;
     Ok(stream_output(
-        visit,
+        server_access,
         None,
         session,
         Arc::clone(&call.request.connection.disconnect),
@@ -103,15 +103,15 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         from,
         archive,
     } = call.query()?;
-    let (visit, point) = match from {
+    let (server_access, point) = match from {
         None => (ServerAccess::of_server(&mut call).await?, None),
-        Some(typed) => {
+        Some(point_name) => {
             call.catch_up_with_log().await;
             let point = readable_point(
                 &call.app.ports.reads.views(),
                 call.rights()?,
                 call.path_value("vps"),
-                &typed,
+                &point_name,
             )?;
             (
                 ServerAccess::new(
@@ -130,44 +130,47 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         .find(|part| !part.is_empty())
         .unwrap_or("root");
     let name = format!("{name}{}", if archive { ".tar" } else { "" });
-    visit
+    server_access
         .record(GuestAccess::Download {
             path: path.clone(),
             point: point.as_ref().map(|point| point.id),
         })
         .await?;
     let file = GuestPath {
-        server: visit.server(),
+        server: server_access.server(),
         path,
         is_archive: archive,
     };
-    let cut = call.request.connection.disconnect;
+    let disconnect = call.request.connection.disconnect;
     if let Some(point) = &point
-        && let Some(access) = visit.repository_of(point).await?
+        && let Some(access) = server_access.repository_of(point).await?
     {
         let request = RepositorySession::Download(point.place.pool.clone(), file, point.id);
-        let session = visit
+        let session = server_access
             .open(SessionRequest::Repository(access, request))
             .await?;
-        return attachment(visit, session, cut, &name).await;
+        return attachment(server_access, session, disconnect, &name).await;
     }
-    let session = visit
+    let session = server_access
         .open(SessionRequest::Download(
             file,
             point.map(|point| (point.place.pool, point.id)),
         ))
         .await?;
-    Ok(named(stream_output(visit, None, session, cut), &name))
+    Ok(named(
+        stream_output(server_access, None, session, disconnect),
+        &name,
+    ))
 }
 
 /// Makes a browser save a response under this name.
 pub(super) fn named(mut response: Response, name: &str) -> Response {
-    let (stem, ending) = [".tar.zst", ".tar", ".pcap"]
+    let (stem, extension) = [".tar.zst", ".tar", ".pcap"]
         .into_iter()
-        .find_map(|ending| Some((name.strip_suffix(ending)?, ending)))
+        .find_map(|extension| Some((name.strip_suffix(extension)?, extension)))
         .unwrap_or((name, ""));
     let disposition = format!(
-        "attachment; filename*=UTF-8''{}{ending}",
+        "attachment; filename*=UTF-8''{}{extension}",
         utf8_percent_encode(stem, NON_ALPHANUMERIC)
     );
     response.headers_mut().extend(
@@ -182,20 +185,23 @@ pub(super) fn named(mut response: Response, name: &str) -> Response {
 /// Streams a session's data as a file with this name. The response waits for the first data, so
 /// that an early failure, such as a repository's wrong password, can be reported with its reason.
 pub(super) async fn attachment(
-    visit: ServerAccess,
+    server_access: ServerAccess,
     mut session: GuestSession,
-    cut: Arc<Notify>,
+    disconnect: Arc<Notify>,
     name: &str,
 ) -> Result<Response, ApiError> {
     let first = tokio::select! {
         biased;
-        error = visit.ended() => return Err(error),
+        error = server_access.ended() => return Err(error),
         first = session.output.recv() => first,
     };
     match first {
         Some(Frame::Failed(problem)) => Err(api_error(problem)),
         None => Err(ended_by_host()),
-        first => Ok(named(stream_output(visit, first, session, cut), name)),
+        first => Ok(named(
+            stream_output(server_access, first, session, disconnect),
+            name,
+        )),
     }
 }
 
@@ -212,25 +218,25 @@ pub(super) fn readable_point(
     views: &ReadModels,
     rights: &Rights,
     server: &str,
-    typed: &str,
+    label_or_id: &str,
 ) -> Result<RecoveryPoint, ApiError> {
-    let living = find_server(views, rights, server)
+    let existing_server = find_server(views, rights, server)
         .ok()
         .and_then(|id| views.compute.server(id));
-    let id = match living.map(|server| find_point_of(views, server.id, typed)) {
+    let id = match existing_server.map(|server| find_point_of(views, server.id, label_or_id)) {
         Some(Ok(id)) => id,
-        Some(Err(_)) | None => find_point(views, rights, typed).map_err(|_| {
-            Refused::NotFound("snapshot, recovery point or backup", typed.to_owned())
+        Some(Err(_)) | None => find_point(views, rights, label_or_id).map_err(|_| {
+            Refused::NotFound("snapshot, recovery point or backup", label_or_id.to_owned())
         })?,
     };
-    let is_of_server = |point: &&RecoveryPoint| match living {
+    let is_of_server = |point: &&RecoveryPoint| match existing_server {
         Some(server) => views.compute.belongs_to(point, server),
         None => {
             views.compute.is_of_deleted_server_named(point, server)
                 || ServerId::parse(server) == Some(point.server)
         }
     };
-    let shown = ComputeView::new(views, views.last_accepted_at());
+    let compute_view = ComputeView::new(views, views.last_accepted_at());
     let copies = views
         .compute
         .points()
@@ -239,7 +245,7 @@ pub(super) fn readable_point(
     // Prefer a copy that is kept: a base snapshot can be dropped as soon as the next transfer ends.
     let best = copies.min_by_key(|point| {
         (
-            !shown.is_active(point.place.host),
+            !compute_view.is_active(point.place.host),
             matches!(
                 point.purpose,
                 SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)
@@ -248,16 +254,16 @@ pub(super) fn readable_point(
     });
     Ok(best
         .cloned()
-        .ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)
+        .ok_or_else(|| Refused::NotFound("snapshot of this server", label_or_id.to_owned()))?)
 }
 
 /// Streams a session's data as the response. If the session fails, the connection is closed before
 /// the body ends, so that the client notices the incomplete data.
 fn stream_output(
-    visit: ServerAccess,
+    server_access: ServerAccess,
     mut first: Option<Frame>,
     mut session: GuestSession,
-    cut: Arc<Notify>,
+    disconnect: Arc<Notify>,
 ) -> Response {
     let (body, mut parts) = mpsc::channel(1);
     tokio::spawn(async move {
@@ -273,7 +279,7 @@ fn stream_output(
                     Some(Frame::Exit(_)) => return,
                     last => {
                         if let Some(Frame::Failed(problem)) = last {
-                            tracing::info!("vps" = %visit.server(), %problem, "a download from a server failed");
+                            tracing::info!("vps" = %server_access.server(), %problem, "a download from a server failed");
                         }
                         return drop(
                             body.send(Err(io::Error::from(io::ErrorKind::ConnectionAborted)))
@@ -285,8 +291,8 @@ fn stream_output(
         };
         tokio::select! {
             biased;
-            _ = visit.ended() => {
-                cut.notify_one();
+            _ = server_access.ended() => {
+                disconnect.notify_one();
                 body.closed().await;
             }
             () = body.closed() => {}
@@ -317,10 +323,10 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
             "a snapshot cannot be changed; leave it out",
         ));
     }
-    let visit = ServerAccess::of_server(&mut call).await?;
+    let server_access = ServerAccess::of_server(&mut call).await?;
     let path = required_path(path)?;
     let file = GuestPath {
-        server: visit.server(),
+        server: server_access.server(),
         path: path.clone(),
         is_archive: archive,
     };
@@ -329,9 +335,11 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     } else {
         SessionRequest::Upload(file)
     };
-    let session = visit.enter(GuestAccess::Upload { path }, request).await?;
+    let session = server_access
+        .enter(GuestAccess::Upload { path }, request)
+        .await?;
     let mut parts = call.request.body.take_parts();
-    let result = send_body(&visit, session, &mut parts)
+    let result = send_body(&server_access, session, &mut parts)
         .await
         .and_then(|sent| sent.map_err(api_error));
     if result.is_err() {
@@ -364,16 +372,16 @@ pub(super) fn discard_rest(mut parts: BodyParts) {
 /// Sends a request's body into a session. The inner result is that of the engine service, with the
 /// last data that it has sent.
 pub(super) async fn send_body(
-    visit: &ServerAccess,
+    server_access: &ServerAccess,
     GuestSession { input, mut output }: GuestSession,
     parts: &mut BodyParts,
 ) -> Result<Result<Vec<u8>, Problem>, ApiError> {
     let result = async {
-        let mut said = Vec::new();
+        let mut last_data = Vec::new();
         loop {
             match output.recv().await {
-                Some(Frame::Data(bytes)) => said = bytes,
-                Some(Frame::Exit(_)) => return Ok(Ok(said)),
+                Some(Frame::Data(bytes)) => last_data = bytes,
+                Some(Frame::Exit(_)) => return Ok(Ok(last_data)),
                 Some(Frame::Failed(problem)) => return Ok(Err(problem)),
                 _ => return Err(ended_by_host()),
             }
@@ -381,7 +389,7 @@ pub(super) async fn send_body(
     };
     tokio::select! {
         biased;
-        error = visit.ended() => Err(error),
+        error = server_access.ended() => Err(error),
         result = result => result,
         error = forward_body(parts, input) => Err(error),
     }

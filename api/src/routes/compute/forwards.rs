@@ -102,20 +102,20 @@ async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-fn parse_protocol(typed: &str) -> Result<Protocol, ApiError> {
+fn parse_protocol(text: &str) -> Result<Protocol, ApiError> {
     let found = [Protocol::Udp, Protocol::Tcp]
         .into_iter()
-        .find(|protocol| protocol.name().eq_ignore_ascii_case(typed));
+        .find(|protocol| protocol.name().eq_ignore_ascii_case(text));
     found.ok_or_else(|| {
         ApiError::invalid_field(
             "protocol",
-            format!("{} is neither udp nor tcp", quoted(typed)),
+            format!("{} is neither udp nor tcp", quoted(text)),
         )
     })
 }
 
-fn parse_ports(typed: &str) -> Result<PortRange, ApiError> {
-    let (first, last) = typed.split_once(['-', '–']).unwrap_or((typed, typed));
+fn parse_ports(text: &str) -> Result<PortRange, ApiError> {
+    let (first, last) = text.split_once(['-', '–']).unwrap_or((text, text));
     let ports = first.trim().parse().ok().zip(last.trim().parse().ok());
     ports
         .map(|(first, last)| PortRange { first, last })
@@ -124,7 +124,7 @@ fn parse_ports(typed: &str) -> Result<PortRange, ApiError> {
                 "ports",
                 format!(
                     "{} is no port or range, such as 5060 or 10000-10199",
-                    quoted(typed)
+                    quoted(text)
                 ),
             )
         })

@@ -60,11 +60,10 @@ fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
 /// Finds a removed host that still has servers, as a forced new cluster leaves behind.
 fn removed_host_with_servers(call: &Call) -> Option<HostId> {
     let views = call.app.ports.reads.views();
-    let typed = call.path_value("host");
-    let named = views
-        .hosts
-        .rows()
-        .filter(|row| row.name.as_bytes() == typed.as_bytes() || row.host.to_string() == typed);
+    let name_or_id = call.path_value("host");
+    let named = views.hosts.rows().filter(|row| {
+        row.name.as_bytes() == name_or_id.as_bytes() || row.host.to_string() == name_or_id
+    });
     named.map(|row| row.host).find(|host| {
         views
             .compute
@@ -102,8 +101,8 @@ async fn set_drain(
     call.submit(CommandBody::compute(command)).await?;
     let reads = &call.app.ports.reads;
     let now = call.app.ports.reads.now();
-    let shown = ComputeView::new(&reads.views(), now).host_servers(host, call.rights()?);
-    respond::json(StatusCode::ACCEPTED, &shown)
+    let response = ComputeView::new(&reads.views(), now).host_servers(host, call.rights()?);
+    respond::json(StatusCode::ACCEPTED, &response)
 }
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
@@ -111,20 +110,20 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let host =
         host_from_path(&call).or_else(|error| removed_host_with_servers(&call).ok_or(error))?;
     let PostHostTakeover {
-        to: typed,
+        to: target_name,
         force,
         reason,
     } = call.optional_json().await?;
-    let to = typed
+    let to = target_name
         .as_deref()
-        .map(|typed| find_host(&call.app, "to", typed))
+        .map(|target_name| find_host(&call.app, "to", target_name))
         .transpose()?;
-    if let Some(typed) = typed
+    if let Some(target_name) = target_name
         && to == Some(host)
     {
         let advice = format!(
             "{} is the host whose servers are taken over; choose another one",
-            quoted(&typed)
+            quoted(&target_name)
         );
         return Err(ApiError::invalid_field("to", advice));
     }
@@ -132,17 +131,17 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         call.rights()?.require(Privilege::ServerTakeoverForce)?;
     }
     let is_chosen = |server: &Server| server.place.host == host;
-    start_for_each(call, is_chosen, |shown, server| {
+    start_for_each(call, is_chosen, |compute_view, server| {
         // A forced takeover replaces one that waits for the lease of a silent host.
         let is_past_wait = |task: &Task| is_forced(task) || task.result_of(Step::Stop).is_some();
-        let is_enough = |task: &&Task| !force || shown.is_active(host) || is_past_wait(task);
-        if let Some(task) = shown.compute.takeover_of(server).filter(is_enough) {
+        let is_enough = |task: &&Task| !force || compute_view.is_active(host) || is_past_wait(task);
+        if let Some(task) = compute_view.compute.takeover_of(server).filter(is_enough) {
             return Ok(ServerAction::Follow(task.id));
         }
         if !server.is_on {
             return Ok(ServerAction::LeftOut("it is switched off".to_owned()));
         }
-        let to = to.map_or_else(|| takeover_target(shown.compute, server, None), Ok)?;
+        let to = to.map_or_else(|| takeover_target(compute_view.compute, server, None), Ok)?;
         let server = server.id;
         let reason = reason.clone();
         Ok(ServerAction::Submit(Box::new(ComputeCommand::Takeover {
@@ -172,7 +171,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let deadline = idle_deadline(call.optional_json().await?)?;
     check_failback(&call, host)?;
     let is_chosen = |server: &Server| has_left(server, host);
-    start_for_each(call, is_chosen, |shown, server| {
+    start_for_each(call, is_chosen, |compute_view, server| {
         let is_on_its_way = |task: &&Task| {
             task.server() == Some(server.id)
                 && matches!(&task.work, TaskKind::Move { to } if to.host == host)
@@ -184,7 +183,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
                 deadline,
             )))
         };
-        Ok(shown
+        Ok(compute_view
             .compute
             .open_tasks()
             .find(is_on_its_way)
@@ -224,7 +223,7 @@ async fn start_for_each(
     let write = call.write()?;
     let app = call.app.clone();
     let rights = call.rights()?.clone();
-    let mut each = TaskPerServer::begin(app.clone(), write).await;
+    let mut tasks = TaskPerServer::begin(app.clone(), write).await;
     let mut servers: Vec<(Reverse<u32>, String, ServerId)> = {
         let views = app.ports.reads.views();
         let chosen = views
@@ -251,7 +250,7 @@ async fn start_for_each(
             };
             next(ComputeView::new(&views, now), server)
         };
-        each.start_or_skip(id, &name, next).await?;
+        tasks.start_or_skip(id, &name, next).await?;
     }
-    respond::json(StatusCode::ACCEPTED, &each.finish())
+    respond::json(StatusCode::ACCEPTED, &tasks.finish())
 }

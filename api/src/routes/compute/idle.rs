@@ -52,12 +52,12 @@ pub(super) async fn fetch_calls(
     let hosts: BTreeSet<HostId> = {
         let now = app.ports.reads.now();
         let compute = &app.ports.reads.views().compute;
-        let waits = |task: &&Task| {
+        let is_waiting = |task: &&Task| {
             (task.awaits_idle() || compute.awaits_phones(task, now)) && is_shown(task)
         };
         compute
             .recent_tasks(now)
-            .filter(waits)
+            .filter(is_waiting)
             .filter_map(|task| Some(compute.server(task.server()?)?.place.host))
             .collect()
     };

@@ -43,17 +43,20 @@ fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
 pub(super) fn find_source(
     views: &ReadModels,
     rights: &Rights,
-    typed: String,
+    name_or_path: String,
 ) -> Result<Source, ApiError> {
-    if typed.contains('/') {
-        return Ok(Source::Image(typed));
+    if name_or_path.contains('/') {
+        return Ok(Source::Image(name_or_path));
     }
     let added = views
         .compute
-        .image_named(&typed)
+        .image_named(&name_or_path)
         .filter(|added| is_visible(added, rights));
     Ok(Source::Added(
-        added.ok_or(Refused::NotFound("image", typed))?.image.id,
+        added
+            .ok_or(Refused::NotFound("image", name_or_path))?
+            .image
+            .id,
     ))
 }
 
@@ -67,11 +70,15 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
             .compute
             .images()
             .filter(|added| is_visible(added, rights));
-        let shown = ComputeView::new(views, now);
-        paginate(&call.pages, shown, Vec::from_iter(visible), page, |added| {
-            added.image.id
-        })
-        .map(|added| shown.image(added, rights))
+        let compute_view = ComputeView::new(views, now);
+        paginate(
+            &call.pages,
+            compute_view,
+            Vec::from_iter(visible),
+            page,
+            |added| added.image.id,
+        )
+        .map(|added| compute_view.image(added, rights))
     }))
 }
 

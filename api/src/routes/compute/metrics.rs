@@ -73,8 +73,8 @@ async fn show_host_history(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let host = host_from_path(&call)?;
     let HistoryQuery { step } = call.query()?;
-    let answers = answering_hosts(&call.app).contains(&host);
-    let items = if answers {
+    let is_answering = answering_hosts(&call.app).contains(&host);
+    let items = if is_answering {
         call.app
             .ports
             .resource_metrics

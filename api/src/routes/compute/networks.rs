@@ -55,32 +55,32 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             .compute
             .networks()
             .filter(|network| rights.reaches(&network.customer) || is_offered(network));
-        let shown = ComputeView::new(views, now);
+        let compute_view = ComputeView::new(views, now);
         paginate(
             &call.pages,
-            shown,
+            compute_view,
             Vec::from_iter(visible),
             page,
             |network| network.name.clone(),
         )
         .map(|network| match rights.reaches(&network.customer) {
             true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
-                hook_errors: shown.hook_errors(network),
-                paths: shown.paths(network),
-                ..shown.network(network)
+                hook_errors: compute_view.hook_errors(network),
+                paths: compute_view.paths(network),
+                ..compute_view.network(network)
             },
-            true => shown.network(network),
-            false => shown.offered_network(network, rights),
+            true => compute_view.network(network),
+            false => compute_view.offered_network(network, rights),
         })
     }))
 }
 
 /// Parses the range of addresses that a network assigns; an empty text means all.
-fn parse_given_addresses(typed: &str) -> Result<Option<AddressSpan>, ApiError> {
-    if typed.trim().is_empty() {
+fn parse_given_addresses(text: &str) -> Result<Option<AddressSpan>, ApiError> {
+    if text.trim().is_empty() {
         return Ok(None);
     }
-    let span = typed.split_once(['-', '–']).and_then(|(first, last)| {
+    let span = text.split_once(['-', '–']).and_then(|(first, last)| {
         Some(AddressSpan {
             first: first.trim().parse().ok()?,
             last: last.trim().parse().ok()?,
@@ -89,15 +89,15 @@ fn parse_given_addresses(typed: &str) -> Result<Option<AddressSpan>, ApiError> {
     let advice = || {
         format!(
             "{} is not a range such as 192.0.2.20-192.0.2.99",
-            quoted(typed)
+            quoted(text)
         )
     };
     span.map(Some)
         .ok_or_else(|| ApiError::invalid_field("give", advice()))
 }
 
-fn customer_names(typed: Vec<String>) -> Vec<String> {
-    typed.iter().map(|name| short_name(name)).collect()
+fn customer_names(names: Vec<String>) -> Vec<String> {
+    names.iter().map(|name| short_name(name)).collect()
 }
 
 fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
@@ -112,9 +112,9 @@ fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
 fn offer_command(
     call: &Call,
     network: &ServerNetwork,
-    typed: Vec<String>,
+    customers: Vec<String>,
 ) -> Result<ComputeCommand, ApiError> {
-    let offer = parse_offer(typed);
+    let offer = parse_offer(customers);
     let is_unknown = |name: &&String| !call.app.ports.reads.views().accounts.has_customer(name);
     if let ImageOffer::Customers(names) = &offer
         && let Some(unknown) = names.iter().find(is_unknown)
@@ -137,24 +137,24 @@ fn offer_command(
     )))
 }
 
-fn reach_command(network: &str, typed: &[String]) -> Result<ComputeCommand, ApiError> {
-    let parse = |typed: &String| {
-        typed.parse::<ReachRule>().map_err(|advice| {
+fn reach_command(network: &str, input: &[String]) -> Result<ComputeCommand, ApiError> {
+    let parse = |input: &String| {
+        input.parse::<ReachRule>().map_err(|advice| {
             ApiError::invalid_field(
                 "reaches",
-                format!("{} cannot be opened; {advice}", quoted(typed)),
+                format!("{} cannot be opened; {advice}", quoted(input)),
             )
         })
     };
-    let reaches = typed.iter().map(parse).collect::<Result<_, _>>()?;
+    let reaches = input.iter().map(parse).collect::<Result<_, _>>()?;
     Ok(ComputeCommand::Routing(RoutingCommand::SetReach {
         network: network.to_owned(),
         rules: reaches,
     }))
 }
 
-fn parse_offer(typed: Vec<String>) -> ImageOffer {
-    let names = customer_names(typed);
+fn parse_offer(customers: Vec<String>) -> ImageOffer {
+    let names = customer_names(customers);
     if names == ["all"] {
         ImageOffer::All
     } else {

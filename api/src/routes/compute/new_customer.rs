@@ -83,8 +83,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     } = call.json().await?;
     let mut form = quota.unwrap_or_default();
     let short = short_name(&name);
-    let typed = (short != plain_name(&name)).then(|| name.clone());
-    form.display_name = display_name.or(form.display_name).or(typed);
+    let name_as_entered = (short != plain_name(&name)).then(|| name.clone());
+    form.display_name = display_name.or(form.display_name).or(name_as_entered);
     form.contact = contact.or(form.contact);
     form.note = note.or(form.note);
     let mut parts = customer_parts(&short, form)?;
@@ -107,8 +107,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     }
     let mut accounts = None;
     if let Some(server) = server {
-        let made = server_command(&mut call, &steps, server).await;
-        let (command, setup) = made.map_err(|error| error.within("server"))?;
+        let result = server_command(&mut call, &steps, server).await;
+        let (command, setup) = result.map_err(|error| error.within("server"))?;
         parts.push(Part {
             member: "server".to_owned(),
             body: CommandBody::compute(command),
@@ -141,7 +141,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         }),
         ..Default::default()
     };
-    let within = call.wait();
+    let max_wait = call.wait();
     note_what_server_has(
         &steps.app.ports.reads.views(),
         call.rights()?,
@@ -153,7 +153,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         added.log_index = steps.app.ports.reads.views().applied().get();
     }
     if let Some(server) = &mut added.server {
-        server.started = await_task(&steps.app, server.started.clone(), within).await;
+        server.started = await_task(&steps.app, server.started.clone(), max_wait).await;
     }
     let mut response = respond::json(StatusCode::CREATED, &added)?;
     let location = format!("/api/v1/partitions/{}", added.name).parse().ok();
@@ -307,10 +307,10 @@ fn first_source(
     template: String,
     image: Option<String>,
 ) -> Result<Source, ApiError> {
-    let Some(typed) = image else {
+    let Some(image_name) = image else {
         return check_template(views, &template).map(|()| Source::Template(template));
     };
-    let found = find_source(views, rights, typed.clone()).ok();
+    let found = find_source(views, rights, image_name.clone()).ok();
     let advice = match found
         .filter(|source| matches!(source, Source::Added(_)) && !views.compute.is_iso(source))
     {
@@ -319,7 +319,7 @@ fn first_source(
         None => RefusalText::advised(
             format!(
                 "{} is no image for containers",
-                projections::decide::quoted(&typed)
+                projections::decide::quoted(&image_name)
             ),
             "`palisade image list` shows them",
         ),
@@ -507,9 +507,9 @@ async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, A
 }
 
 /// A name for something that belongs to a customer, such as `acme-pbx`.
-fn name_with(customer: &str, ending: &str) -> String {
+fn name_with(customer: &str, suffix: &str) -> String {
     format!(
-        "{customer:.length$}-{ending}",
-        length = LONGEST_NAME - 1 - ending.len()
+        "{customer:.length$}-{suffix}",
+        length = LONGEST_NAME - 1 - suffix.len()
     )
 }

@@ -32,29 +32,29 @@ pub(super) struct TypedOptions {
 
 impl TypedOptions {
     pub(super) fn parse(self) -> Result<Vec<ServerOption>, ApiError> {
-        let filter = |typed: dto::AddressFilter| {
+        let filter = |input: dto::AddressFilter| {
             parse_choice(
                 "address_filter",
-                typed.as_str(),
+                input.as_str(),
                 &AddressFilter::ALL,
                 AddressFilter::name,
             )
         };
-        let allowed = |typed: Vec<String>| -> Result<_, ApiError> {
+        let allowed = |input: Vec<String>| -> Result<_, ApiError> {
             Ok(AllowedAddresses(
-                typed
+                input
                     .iter()
-                    .map(|one| parse_allowed_address(one))
+                    .map(|address| parse_allowed_address(address))
                     .collect::<Result<_, _>>()?,
             ))
         };
-        let firmware = |typed: Firmware| {
-            parse_choice("firmware", typed.as_str(), &[false, true], |is_uefi| {
+        let firmware = |input: Firmware| {
+            parse_choice("firmware", input.as_str(), &[false, true], |is_uefi| {
                 if is_uefi { "uefi" } else { "bios" }
             })
         };
         let models = [CpuModel::Host, CpuModel::V2, CpuModel::V3, CpuModel::Qemu64];
-        let model = |typed: String| parse_choice("cpu_model", &typed, &models, CpuModel::name);
+        let model = |input: String| parse_choice("cpu_model", &input, &models, CpuModel::name);
         let options = [
             self.cpus
                 .map(parse_cpus)
@@ -109,23 +109,23 @@ impl TypedSafety {
         let views = call.app.ports.reads.views();
         let rights = call.rights()?;
         let others = |field, names: Option<Vec<String>>| {
-            let advice = |typed: &str| {
+            let advice = |input: &str| {
                 RefusalText::advised(
-                    format!("{} is no virtual server", quoted(typed)),
+                    format!("{} is no virtual server", quoted(input)),
                     "`palisade server list` shows them",
                 )
             };
-            let ids = names.iter().flatten().map(|typed| {
-                find_server(&views, rights, typed)
-                    .map_err(|_| ApiError::invalid_field(field, advice(typed)))
+            let ids = names.iter().flatten().map(|input| {
+                find_server(&views, rights, input)
+                    .map_err(|_| ApiError::invalid_field(field, advice(input)))
             });
             ids.collect::<Result<_, _>>()
                 .map(|ids| names.is_some().then_some(OtherServers(ids)))
         };
-        let failover = |typed: dto::OwnFailover| {
+        let failover = |input: dto::OwnFailover| {
             parse_choice(
                 "failover",
-                typed.as_str(),
+                input.as_str(),
                 &OwnFailover::ALL,
                 OwnFailover::name,
             )
@@ -153,19 +153,16 @@ impl TypedSafety {
 
 /// The members of a change that say which numbers a server may call.
 pub(super) fn parse_trunks(form: &dto::PatchServer) -> Result<Vec<ServerOption>, ApiError> {
-    let choice = |typed: &dto::Trunks| {
-        parse_choice(
-            "trunks",
-            typed.as_str(),
-            &["on", "home", "off"],
-            |candidate| candidate,
-        )
+    let choice = |input: &dto::Trunks| {
+        parse_choice("trunks", input.as_str(), &["on", "home", "off"], |name| {
+            name
+        })
     };
     let trunks = form.trunks.as_ref().map(choice).transpose()?;
     let home = form
         .home_country
         .as_deref()
-        .map(|typed| parse_home("home_country", typed))
+        .map(|input| parse_home("home_country", input))
         .transpose()?;
     let options = [
         trunks.map(|trunk| {
@@ -190,65 +187,65 @@ pub(super) fn parse_trunks(form: &dto::PatchServer) -> Result<Vec<ServerOption>,
     Ok(options.into_iter().flatten().collect())
 }
 
-pub(super) fn parse_always_called(typed: &[String]) -> Result<AlwaysCalled, ApiError> {
-    typed
+pub(super) fn parse_always_called(codes: &[String]) -> Result<AlwaysCalled, ApiError> {
+    codes
         .iter()
-        .map(|one| parse_country("always_call", one))
+        .map(|code| parse_country("always_call", code))
         .collect::<Result<_, _>>()
         .map(AlwaysCalled)
 }
 
 /// Parses a home country. An empty text means none.
-pub(super) fn parse_home(field: &str, typed: &str) -> Result<Option<Country>, ApiError> {
-    (!typed.is_empty())
-        .then(|| parse_country(field, typed))
+pub(super) fn parse_home(field: &str, code: &str) -> Result<Option<Country>, ApiError> {
+    (!code.is_empty())
+        .then(|| parse_country(field, code))
         .transpose()
 }
 
 /// Refuses an unknown country, since a mistyped home country would block calls to the real one.
-fn parse_country(field: &str, typed: &str) -> Result<Country, ApiError> {
-    Country::read(&typed.trim().to_ascii_uppercase())
+fn parse_country(field: &str, code: &str) -> Result<Country, ApiError> {
+    Country::read(&code.trim().to_ascii_uppercase())
         .filter(|country| numbering::has_plan(*country))
         .ok_or_else(|| {
             ApiError::invalid_field(
                 field,
                 format!(
                     "{} is no country; use a code such as DE, GB or US",
-                    quoted(typed)
+                    quoted(code)
                 ),
             )
         })
 }
 
-pub(super) fn parse_copy_every(typed: &str) -> Result<ReplicationInterval, ApiError> {
+pub(super) fn parse_copy_every(text: &str) -> Result<ReplicationInterval, ApiError> {
     let advice = || {
         format!(
             "{} is not a valid interval; use a time such as 5m or 1h, or off",
-            quoted(typed)
+            quoted(text)
         )
     };
-    ReplicationInterval::parse(typed.trim())
+    ReplicationInterval::parse(text.trim())
         .ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
 }
 
 pub(super) fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {
-    let typed = number.to_string();
-    typed.parse().map_err(|advice| {
-        ApiError::invalid_field("cpus", format!("{typed:.20} is no limit; {advice}"))
+    let text = number.to_string();
+    text.parse().map_err(|advice| {
+        ApiError::invalid_field("cpus", format!("{text:.20} is no limit; {advice}"))
     })
 }
 
-fn parse_allowed_address(typed: &str) -> Result<AllowedAddress, ApiError> {
-    typed.parse().map_err(|advice| {
+fn parse_allowed_address(text: &str) -> Result<AllowedAddress, ApiError> {
+    text.parse().map_err(|advice| {
         ApiError::invalid_field(
             "allowed_addresses",
-            format!("{} is no address; {advice}", quoted(typed)),
+            format!("{} is no address; {advice}", quoted(text)),
         )
     })
 }
 
-pub(super) fn parse_check(typed: &str) -> Result<HealthCheckSetting, ApiError> {
-    typed.parse().map_err(|advice| {
-        ApiError::invalid_field("check", format!("{} is no check; {advice}", quoted(typed)))
+pub(super) fn parse_check(text: &str) -> Result<HealthCheckSetting, ApiError> {
+    text.parse().map_err(|advice| {
+        ApiError::invalid_field("check", format!("{} is no check; {advice}", quoted(text)))
     })
 }

@@ -35,17 +35,17 @@ struct Query {
     per: Option<usize>,
 }
 
-fn time(name: &str, typed: Option<String>) -> Result<Option<Timestamp>, ApiError> {
-    let advice = |typed| {
+fn time(name: &str, text: Option<String>) -> Result<Option<Timestamp>, ApiError> {
+    let advice = |text| {
         format!(
             "{} is not a time such as 2026-01-02T03:04:05Z",
-            quoted(typed)
+            quoted(text)
         )
     };
-    let read = |typed| {
-        Timestamp::parse(typed).ok_or_else(|| ApiError::invalid_parameter(name, advice(typed)))
+    let read = |text| {
+        Timestamp::parse(text).ok_or_else(|| ApiError::invalid_parameter(name, advice(text)))
     };
-    typed.as_deref().map(read).transpose()
+    text.as_deref().map(read).transpose()
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
@@ -65,14 +65,14 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         let viewer = Viewer { rights, views };
-        let shown = ComputeView::new(views, now);
-        let living = server.as_deref().map(|typed| {
+        let compute_view = ComputeView::new(views, now);
+        let server_id = server.as_deref().map(|typed| {
             ServerId::parse(typed).map_or_else(|| find_server(views, rights, typed), Ok)
         });
-        let mut all = Vec::from_iter(views.compute.outages().all().filter(
+        let mut outages = Vec::from_iter(views.compute.outages().all().filter(
             |OutageRecord { outage, .. }| {
                 viewer.sees_customer(&outage.subject.customer, outage.from)
-                    && match &living {
+                    && match &server_id {
                         Some(Ok(id)) => outage.subject.id == *id,
                         Some(Err(_)) => Some(&outage.subject.name) == server.as_ref(),
                         None => true,
@@ -80,42 +80,42 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             },
         ));
         // A removed server can still be found through its outages.
-        if all.is_empty() {
-            living.transpose()?;
+        if outages.is_empty() {
+            server_id.transpose()?;
         }
-        all.retain(|record| {
+        outages.retain(|record| {
             since.is_none_or(|since| since <= record.until.unwrap_or(now))
                 && until.is_none_or(|until| record.outage.from <= until)
                 && planned.is_none_or(|planned| planned == record.outage.cause.is_planned())
         });
-        all.sort_by_key(|record| std::cmp::Reverse(record.outage.from));
-        let list = paginate(&call.pages, shown, all, page, |record| {
+        outages.sort_by_key(|record| std::cmp::Reverse(record.outage.from));
+        let list = paginate(&call.pages, compute_view, outages, page, |record| {
             (record.outage.subject.id, record.outage.from.nanos())
         });
-        Ok::<_, ApiError>(list.map(|record| row(shown, record)))
+        Ok::<_, ApiError>(list.map(|record| row(compute_view, record)))
     })?)
 }
 
-fn row(shown: ComputeView<'_>, record: &OutageRecord) -> Outage {
+fn row(compute_view: ComputeView<'_>, record: &OutageRecord) -> Outage {
     let OutageRecord {
         outage,
         until,
         calls_cut,
         phones,
     } = record;
-    let then = outage.subject.customer.as_str();
+    let customer_then = outage.subject.customer.as_str();
     Outage {
         server: outage.subject.name.clone(),
         server_id: outage.subject.id.to_string(),
-        customer: shown
+        customer: compute_view
             .compute
-            .returned_as(then, outage.from)
-            .unwrap_or(then)
+            .returned_as(customer_then, outage.from)
+            .unwrap_or(customer_then)
             .to_owned(),
-        host: shown.host(outage.host),
+        host: compute_view.host(outage.host),
         from: outage.from.into(),
         until: until.map(Into::into),
-        seconds: record.length(shown.now).as_secs().max(1),
+        seconds: record.length(compute_view.now).as_secs().max(1),
         cause: if outage.is_observed {
             outage.cause.name().into()
         } else {

@@ -24,8 +24,10 @@ async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
-    let (seen, memory) = join(FetchedHealth::of_all(&call.app), fetch_memory(&call.app)).await;
-    context.json(&seen.view(&context, |shown| shown.overview(&cluster, &memory, rights)))
+    let (health, memory) = join(FetchedHealth::of_all(&call.app), fetch_memory(&call.app)).await;
+    context.json(&health.view(&context, |compute_view| {
+        compute_view.overview(&cluster, &memory, rights)
+    }))
 }
 
 async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
@@ -44,17 +46,17 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
             .collect()
     });
     let measure = |(host, has_engines): (HostId, bool)| {
-        let answers = answering.contains(&host);
+        let is_answering = answering.contains(&host);
         async move {
             let load = async {
-                if answers {
+                if is_answering {
                     ports.resource_metrics.recent_load(host).await
                 } else {
                     None
                 }
             };
             let spaces = async {
-                if answers && has_engines {
+                if is_answering && has_engines {
                     ports.engines.space(host).await
                 } else {
                     Vec::new()
@@ -64,14 +66,13 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
             (host, load.unwrap_or_default(), spaces)
         }
     };
-    let seen = FetchedHealth::of(&call.app, &context, |server| sees(rights, server));
-    let (seen, measured) = join(seen, join_all(hosts.into_iter().map(measure))).await;
-    context.json(&seen.view(&context, |shown| {
-        let mut rows =
-            Vec::from_iter(measured.into_iter().map(|(host, load, spaces)| {
-                shown.host_usage(host, load, spaces, &cluster, rights)
-            }));
+    let health = FetchedHealth::of(&call.app, &context, |server| sees(rights, server));
+    let (health, measured) = join(health, join_all(hosts.into_iter().map(measure))).await;
+    context.json(&health.view(&context, |compute_view| {
+        let mut rows = Vec::from_iter(measured.into_iter().map(|(host, load, spaces)| {
+            compute_view.host_usage(host, load, spaces, &cluster, rights)
+        }));
         rows.sort_by(|one, other| one.host.name.cmp(&other.host.name));
-        List::whole(rows, shown.views.applied(), shown.now)
+        List::whole(rows, compute_view.views.applied(), compute_view.now)
     }))
 }

@@ -48,11 +48,11 @@ pub(super) fn answering_hosts(app: &App) -> Vec<HostId> {
             .get(host)
             .is_some_and(|row| row.state == HostState::Active)
     };
-    let heard = cluster
+    let reachable = cluster
         .hosts
         .iter()
         .filter(|host| host.unknown_since.is_none());
-    heard
+    reachable
         .map(|host| host.id)
         .filter(|host| *host == cluster.this || is_active(*host))
         .collect()
@@ -102,14 +102,14 @@ impl FetchedHealth {
                 .map(|server| server.place.host)
                 .collect()
         });
-        let asking = async {
+        let fetch = async {
             let health = fetch_health(app, |host| hosts.contains(host)).await;
             Self {
                 health,
                 staleness: app.ports.reads.cluster().staleness,
             }
         };
-        context.live(asking).await
+        context.live(fetch).await
     }
 
     /// Runs `read` on the read models together with these reports.
@@ -172,10 +172,10 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     let Page { skip, take } = page::parse(page, per)?;
     let rights = call.rights()?;
     let refusal =
-        |typed| format!("{typed:?} is not an address or a network; use one such as 192.0.2.10");
-    let read = |typed: String| {
-        parse_network("system", &typed)
-            .map_err(|_| ApiError::invalid_parameter("system", refusal(typed)))
+        |text| format!("{text:?} is not an address or a network; use one such as 192.0.2.10");
+    let read = |text: String| {
+        parse_network("system", &text)
+            .map_err(|_| ApiError::invalid_parameter("system", refusal(text)))
     };
     let system = system.map(read).transpose()?;
     if q.len() > MAX_SEARCH_BYTES {
@@ -185,17 +185,17 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
         ));
     }
     let hosts = answering_hosts(&call.app);
-    let wanted = PhoneQuery {
+    let base_query = PhoneQuery {
         text: q.trim().to_owned(),
         take: skip.saturating_add(take).min(MAX_PHONES_OF_A_HOST),
         ..PhoneQuery::default()
     };
-    let queries = context.view(|views| queries(views, rights, system, &hosts, &wanted));
+    let queries = context.view(|views| queries(views, rights, system, &hosts, &base_query));
     let ask = |(host, query)| {
         let health = &call.app.ports.health;
-        let answers = hosts.contains(&host);
+        let is_answering = hosts.contains(&host);
         async move {
-            if answers {
+            if is_answering {
                 health.phones(host, query).await
             } else {
                 None
@@ -243,7 +243,7 @@ fn queries(
     rights: &Rights,
     system: Option<ipnet::IpNet>,
     hosts: &[HostId],
-    wanted: &PhoneQuery,
+    base_query: &PhoneQuery,
 ) -> BTreeMap<HostId, PhoneQuery> {
     let is_wanted = |server: &&Server| {
         rights.reaches(&server.profile.customer)
@@ -258,7 +258,7 @@ fn queries(
     for server in views.compute.servers().filter(is_wanted) {
         queries
             .entry(server.place.host)
-            .or_insert_with(|| wanted.clone())
+            .or_insert_with(|| base_query.clone())
             .servers
             .push(server.id);
     }
@@ -274,7 +274,7 @@ fn queries(
     for host in hosts {
         queries
             .entry(*host)
-            .or_insert_with(|| wanted.clone())
+            .or_insert_with(|| base_query.clone())
             .systems
             .clone_from(&systems);
     }

@@ -49,13 +49,13 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
     let visits = fetch_visits(&call.app, id).await;
-    let shown = context.view(|views| {
+    let response = context.view(|views| {
         views
             .compute
             .server(id)
             .map(|server| server_ports(server.profile.ports(), visits.as_ref()))
     });
-    context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
+    context.json(&response.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -129,23 +129,23 @@ fn parse_change(form: PatchServerPorts) -> Result<PortsChange, ApiError> {
 }
 
 fn parse_ports(field: &str, list: &[String]) -> Result<Vec<(Protocol, PortRange)>, ApiError> {
-    let mut all = Vec::new();
-    for typed in list {
-        all.extend(read_ports(typed).ok_or_else(|| {
+    let mut ports = Vec::new();
+    for text in list {
+        ports.extend(read_ports(text).ok_or_else(|| {
             let advice = format!(
                 "{} is no port or range, such as 22, 69/udp or 8000-8099/tcp",
-                quoted(typed)
+                quoted(text)
             );
             ApiError::invalid_field(field, advice)
         })?);
     }
-    Ok(all)
+    Ok(ports)
 }
 
-fn read_ports(typed: &str) -> Option<Vec<(Protocol, PortRange)>> {
+fn read_ports(text: &str) -> Option<Vec<(Protocol, PortRange)>> {
     let mut protocols = vec![Protocol::Udp, Protocol::Tcp];
-    let mut numbers = typed;
-    if let Some((front, name)) = typed.split_once('/') {
+    let mut numbers = text;
+    if let Some((front, name)) = text.split_once('/') {
         protocols.retain(|protocol| protocol.name().eq_ignore_ascii_case(name.trim()));
         numbers = front;
     }

@@ -42,16 +42,16 @@ pub(super) async fn submit(
             Err(error) => error.unprobed().cloned().ok_or(error)?,
         };
         let addresses = next_addresses(&app.ports.reads.views(), &unprobed, &answers);
-        let asking = app.ports.engines.find_foreign_machines(
+        let probe = app.ports.engines.find_foreign_machines(
             unprobed.host,
             unprobed.network,
             addresses.clone(),
         );
-        let foreign_machines = asking.await.unwrap_or_default();
+        let foreign_machines = probe.await.unwrap_or_default();
         for address in addresses {
             let holder = foreign_machines
                 .iter()
-                .find(|(held, _)| *held == address)
+                .find(|(foreign_address, _)| *foreign_address == address)
                 .map(|(_, mac)| *mac);
             answers.push((address, holder));
         }

@@ -35,27 +35,27 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let name = short_name(call.path_value("partition"));
     let cluster = context.cluster();
     let is_own = |server: &Server| server.profile.customer == name && rights.reaches(&name);
-    let seen = FetchedHealth::of(&call.app, &context, is_own).await;
-    let shown = seen.view(&context, |shown| {
-        (shown.views.accounts.has_customer(&name) && rights.reaches(&name)).then_some(())?;
+    let health = FetchedHealth::of(&call.app, &context, is_own).await;
+    let view = health.view(&context, |view| {
+        (view.views.accounts.has_customer(&name) && rights.reaches(&name)).then_some(())?;
         let is_provider = rights.has(Privilege::CustomerEdit)
             || (rights.reaches_all() && rights.has(Privilege::UserRead));
-        let rows = shown.rows(shown.compute.servers().filter(|server| is_own(server)));
+        let rows = view.rows(view.compute.servers().filter(|server| is_own(server)));
         Some(CustomerQuotas {
-            health: health_of_rows(&rows, &shown.failing_over(&rows, &cluster)),
+            health: health_of_rows(&rows, &view.failing_over(&rows, &cluster)),
             note: if rights.reaches(SYSTEM) {
-                shown.text_about(&name, |described| &described.note)
+                view.text_about(&name, |described| &described.note)
             } else {
                 None
             },
             ..if is_provider {
-                shown.customer(&name)
+                view.customer(&name)
             } else {
-                shown.quotas(&name)
+                view.quotas(&name)
             }
         })
     });
-    context.json(&shown.ok_or(Refused::NotFound("customer", name))?)
+    context.json(&view.ok_or(Refused::NotFound("customer", name))?)
 }
 
 /// Parses the quotas that the request sets.
@@ -138,11 +138,12 @@ pub(super) fn description_command(
 pub(super) fn limits_command(customer: &str, form: &PatchCustomer) -> Option<ComputeCommand> {
     let limits = [
         form.processes
-            .map(|most| ServerOption::Processes(most.unwrap_or(0))),
-        form.swap_bytes.map(|most| ServerOption::Swap(Swap(most))),
-        form.io_mbps.map(|most| ServerOption::Io(most.unwrap_or(0))),
+            .map(|limit| ServerOption::Processes(limit.unwrap_or(0))),
+        form.swap_bytes.map(|limit| ServerOption::Swap(Swap(limit))),
+        form.io_mbps
+            .map(|limit| ServerOption::Io(limit.unwrap_or(0))),
         form.bandwidth_mbps
-            .map(|most| ServerOption::Bandwidth(most.unwrap_or(0))),
+            .map(|limit| ServerOption::Bandwidth(limit.unwrap_or(0))),
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
     (!limits.is_empty()).then(|| ComputeCommand::Customer {

@@ -37,11 +37,13 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
-    let seen = FetchedHealth::of(&call.app, &context, |server| {
+    let health = FetchedHealth::of(&call.app, &context, |server| {
         rights.reaches(&server.profile.customer)
     });
-    let (seen, memory) = join(seen, fetch_memory(&call.app)).await;
-    context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
+    let (health, memory) = join(health, fetch_memory(&call.app)).await;
+    context.json(&health.view(&context, |compute_view| {
+        compute_view.readiness(&cluster, &memory, rights)
+    }))
 }
 
 /// Fetches the latest memory usage of the hosts that answer.
@@ -69,20 +71,20 @@ fn parse_change(
     }: PutDefaults,
 ) -> Result<DefaultsChange, ApiError> {
     let modes = [FailoverMode::Automatic, FailoverMode::Manual];
-    let cycle = |typed: &str| {
+    let cycle = |text: &str| {
         let advice = || {
             format!(
                 "{} is not a valid interval; use a time up to 45d, such as 7d, or off",
-                quoted(typed)
+                quoted(text)
             )
         };
-        ReplicationInterval::parse(typed.trim())
+        ReplicationInterval::parse(text.trim())
             .ok_or_else(|| ApiError::invalid_field("prove_every", advice()))
     };
     Ok(DefaultsChange {
         copy_every: copy_every.as_deref().map(parse_copy_every).transpose()?,
         failover: failover
-            .map(|typed| parse_choice("failover", typed.as_str(), &modes, FailoverMode::name))
+            .map(|text| parse_choice("failover", text.as_str(), &modes, FailoverMode::name))
             .transpose()?,
         backup: backup.as_deref().map(BackupTarget::parse),
         restore_test_every: prove_every.as_deref().map(cycle).transpose()?,
@@ -91,11 +93,11 @@ fn parse_change(
 
 /// Turns an error about a body field into one about the query parameter.
 pub(in crate::routes) fn as_parameter(error: ApiError) -> ApiError {
-    let of = |field: &str| {
+    let parameter_error = |field: &str| {
         let without_field = |text: &str| text.trim_start_matches(&format!("{field}: ")).to_owned();
         ApiError::invalid_parameter(field, error.text().map_text(without_field))
     };
-    error.field().map(of).unwrap_or(error)
+    error.field().map(parameter_error).unwrap_or(error)
 }
 
 /// Shows the defaults. With parameters, previews them after that change.
@@ -136,7 +138,7 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let shown = ComputeView::new(views, now);
+        let compute_view = ComputeView::new(views, now);
         let moves = views
             .compute
             .balance()
@@ -145,8 +147,8 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
         let moves = moves.map(|(server, to, reason)| BalanceMove {
             server: server.id.to_string(),
             name: server.profile.name.clone(),
-            from: shown.host(server.place.host),
-            to: shown.host(to),
+            from: compute_view.host(server.place.host),
+            to: compute_view.host(to),
             reason: reason.name().into(),
         });
         Balance {
@@ -161,7 +163,7 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     let write = call.write()?;
     let app = call.app.clone();
     let rights = call.rights()?.clone();
-    let mut each = TaskPerServer::begin(app.clone(), write).await;
+    let mut tasks = TaskPerServer::begin(app.clone(), write).await;
     let moves: Vec<(ServerId, String, HostId)> = {
         let views = app.ports.reads.views();
         let moves = views
@@ -180,8 +182,9 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
             work: IdleWork::Move(Some(to)),
             idle_seconds: seconds,
         };
-        each.start_or_skip(id, &name, Ok(ServerAction::Submit(Box::new(command))))
+        tasks
+            .start_or_skip(id, &name, Ok(ServerAction::Submit(Box::new(command))))
             .await?;
     }
-    respond::json(StatusCode::ACCEPTED, &each.finish())
+    respond::json(StatusCode::ACCEPTED, &tasks.finish())
 }

@@ -82,11 +82,15 @@ pub(super) async fn add(
         .check_repository(location.clone())
         .await
         .map_err(api_error)?;
-    let made = password
+    let generated_password = password
         .is_none()
         .then(|| auth::generate_password(&app.ports.random))
         .transpose()?;
-    let password = checked_password(password.or_else(|| made.clone()).unwrap_or_default())?;
+    let password = checked_password(
+        password
+            .or_else(|| generated_password.clone())
+            .unwrap_or_default(),
+    )?;
     let secrets = seal(
         &app,
         &RepositorySecrets {
@@ -116,7 +120,7 @@ pub(super) async fn add(
     let answer = DatasetWritten {
         log_index: started.log_index,
         task: started.task,
-        password: made,
+        password: generated_password,
     };
     respond::json(StatusCode::CREATED, &answer)
 }
@@ -128,7 +132,7 @@ fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Da
         .map(|typed| find_host(app, "host", typed))
         .transpose()?;
     let host = host.unwrap_or(before.place.host);
-    let usual_pool = if host == before.place.host {
+    let default_pool = if host == before.place.host {
         before.place.pool
     } else {
         first_pool(app, host)
@@ -141,7 +145,7 @@ fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Da
     };
     let place = PoolRef {
         host,
-        pool: form.pool.clone().unwrap_or(usual_pool),
+        pool: form.pool.clone().unwrap_or(default_pool),
     };
     Ok(Dataset {
         name: before.name,

@@ -32,8 +32,8 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
     call.server().await?;
     let PutServerRootPassword { root_password } = call.secret_json().await?;
     check_root_password(&root_password)?;
-    let visit = ServerAccess::of_server(&mut call).await?;
-    let server = visit.server();
+    let server_access = ServerAccess::of_server(&mut call).await?;
+    let server = server_access.server();
     let line = format!("{root_password}\n");
     let engine = call
         .app
@@ -53,8 +53,8 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
             },
         ),
     };
-    let session = visit.enter(GuestAccess::Password, request).await?;
-    let late = |_| {
+    let session = server_access.enter(GuestAccess::Password, request).await?;
+    let timeout_error = |_| {
         ApiError::new(
             Code::GuestUnreachable,
             "the server takes too long to set the password",
@@ -62,7 +62,7 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
     };
     timeout(TIMEOUT, finish(session, line))
         .await
-        .map_err(late)??;
+        .map_err(timeout_error)??;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
@@ -71,7 +71,8 @@ async fn finish(
     line: String,
 ) -> Result<(), ApiError> {
     for frame in [Frame::Data(line.into()), Frame::End] {
-        let _a_machine_reads_nothing = input.send(frame).await;
+        // Fails if the session takes no input, as with a VM.
+        let _ = input.send(frame).await;
     }
     loop {
         match output.recv().await {

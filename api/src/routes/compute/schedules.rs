@@ -124,63 +124,66 @@ struct ListQuery {
 }
 
 async fn list_schedules(call: Call) -> Result<Response, ApiError> {
-    respond_with_progress(call, |shown, call| {
+    respond_with_progress(call, |compute_view, call| {
         let rights = call.rights()?;
         let ListQuery { q, kind, page, per } = call.query()?;
         let search = NameSearch::new(&q);
         let kind = page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?;
-        let servers = shown
+        let servers = compute_view
             .compute
             .servers()
             .filter(|server| rights.reaches(&server.profile.customer));
         let found = servers.filter(|server| {
             search.finds(&server.profile.name)
-                || shown.finds_customer(&search, &server.profile.customer)
+                || compute_view.finds_customer(&search, &server.profile.customer)
         });
-        let of_servers = BTreeSet::from_iter(
+        let jobs_of_found_servers = BTreeSet::from_iter(
             found
-                .flat_map(|server| shown.compute.plans_of(server))
+                .flat_map(|server| compute_view.compute.plans_of(server))
                 .map(|plan| &plan.schedule.name),
         );
-        let plans = shown.compute.plans().filter(|plan| {
+        let plans = compute_view.compute.plans().filter(|plan| {
             kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
-                && (search.finds(&plan.schedule.name) || of_servers.contains(&plan.schedule.name))
+                && (search.finds(&plan.schedule.name)
+                    || jobs_of_found_servers.contains(&plan.schedule.name))
         });
         Ok(paginate(
             &call.pages,
-            shown,
+            compute_view,
             Vec::from_iter(plans),
             page::parse_or_all(page, per)?,
             |plan| plan.schedule.name.clone(),
         )
-        .map(|plan| shown.schedule(plan, rights)))
+        .map(|plan| compute_view.schedule(plan, rights)))
     })
     .await
 }
 
 async fn show_schedule(call: Call) -> Result<Response, ApiError> {
-    respond_with_progress(call, |shown, call| {
-        Ok(shown.schedule(find_schedule(shown.views, call)?, call.rights()?))
+    respond_with_progress(call, |compute_view, call| {
+        Ok(compute_view.schedule(find_schedule(compute_view.views, call)?, call.rights()?))
     })
     .await
 }
 
 async fn list_runs(call: Call) -> Result<Response, ApiError> {
-    respond_with_progress(call, |shown, call| {
-        let runs = Vec::from_iter(find_schedule(shown.views, call)?.runs.iter().rev());
-        Ok(
-            paginate(&call.pages, shown, runs, requested_page(call)?, |run| {
-                run.id
-            })
-            .map(|run| shown.run(run)),
+    respond_with_progress(call, |compute_view, call| {
+        let runs = Vec::from_iter(find_schedule(compute_view.views, call)?.runs.iter().rev());
+        Ok(paginate(
+            &call.pages,
+            compute_view,
+            runs,
+            requested_page(call)?,
+            |run| run.id,
         )
+        .map(|run| compute_view.run(run)))
     })
     .await
 }
 
 async fn show_run(call: Call) -> Result<Response, ApiError> {
-    respond_with_progress(call, |shown, call| {
-        let runs = &find_schedule(shown.views, call)?.runs;
+    respond_with_progress(call, |compute_view, call| {
+        let runs = &find_schedule(compute_view.views, call)?.runs;
         let rights = call.rights()?;
         let id = find_by_prefix("run", runs.iter().map(|run| run.id), call.path_value("run"))?;
         let run = runs
@@ -190,18 +193,18 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
         let is_own = |task: &&Task| {
             Viewer {
                 rights,
-                views: shown.views,
+                views: compute_view.views,
             }
             .sees_task(task)
         };
         let tasks = run
             .tasks
             .iter()
-            .filter_map(|task| shown.compute.task(*task))
+            .filter_map(|task| compute_view.compute.task(*task))
             .filter(is_own);
         Ok(RunWithTasks {
-            run: shown.run(run),
-            tasks: tasks.map(|task| shown.task(task)).collect(),
+            run: compute_view.run(run),
+            tasks: tasks.map(|task| compute_view.task(task)).collect(),
         })
     })
     .await
@@ -267,7 +270,7 @@ fn changed_schedule(
         }
         (_, None) => {}
     }
-    if let Some(typed) = form.at {
+    if let Some(start_time) = form.at {
         if schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME {
             let reason = "a start time needs an interval of two hours or more";
             return Err(ApiError::invalid_field("at", reason).with(|problem| {
@@ -277,10 +280,10 @@ fn changed_schedule(
         let advice = || {
             ApiError::invalid_field(
                 "at",
-                format!("{} is not a time of day such as 23:15", quoted(&typed)),
+                format!("{} is not a time of day such as 23:15", quoted(&start_time)),
             )
         };
-        let (hour, minute) = typed
+        let (hour, minute) = start_time
             .trim()
             .split_once(':')
             .filter(|(_, minute)| minute.len() == 2)
@@ -304,12 +307,12 @@ fn parse_server_selection(
 ) -> Result<Option<Selection>, ApiError> {
     let views = call.app.ports.reads.views();
     let rights = call.rights()?;
-    let find = |typed: &String| {
+    let find = |name: &String| {
         let advice = RefusalText::advised(
-            format!("{} is no virtual server", quoted(typed)),
+            format!("{} is no virtual server", quoted(name)),
             "`palisade server list` shows them",
         );
-        find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
+        find_server(&views, rights, name).map_err(|_| ApiError::invalid_field("vps", advice))
     };
     Ok(match (servers.as_deref(), customer) {
         (None, None) => None,
@@ -327,11 +330,11 @@ fn parse_server_selection(
     })
 }
 
-fn to_host(app: &App, typed: &str, keep: u16) -> Result<Destination, ApiError> {
-    Ok(if is_auto(app, typed) {
+fn to_host(app: &App, host_name: &str, keep: u16) -> Result<Destination, ApiError> {
+    Ok(if is_auto(app, host_name) {
         Destination::AnyHost(keep)
     } else {
-        Destination::Host(find_host(app, "to", typed)?, keep)
+        Destination::Host(find_host(app, "to", host_name)?, keep)
     })
 }
 
@@ -352,12 +355,12 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
     let missing = |field, example| {
         ApiError::invalid_field(field, format!("it is missing; give one such as {example}"))
     };
-    let usual_zone = Calendar::of(&call.app.ports.reads.views().mail.notifications);
+    let default_zone = Calendar::of(&call.app.ports.reads.views().mail.notifications);
     let zone = form
         .time_zone
         .as_deref()
         .and_then(Calendar::named)
-        .unwrap_or(usual_zone);
+        .unwrap_or(default_zone);
     let schedule = Schedule {
         name: form.name.take().ok_or_else(|| missing("name", "offsite"))?,
         destination,
@@ -554,14 +557,14 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
     let seconds = bytes
         .map(|bytes| (bytes as f64 * 8.0 / 1e6 / link_mbps(&measured).max(0.001)).ceil() as u64);
     let views = app.ports.reads.views();
-    let shown = ComputeView::new(&views, views.last_accepted_at());
+    let compute_view = ComputeView::new(&views, views.last_accepted_at());
     let site = || HostName {
         id: String::new(),
         name: to_site.clone().unwrap_or_default(),
     };
     let answer = LinkMeasured {
-        from: shown.host(from),
-        to: to.map_or_else(site, |host| shown.host(host)),
+        from: compute_view.host(from),
+        to: to.map_or_else(site, |host| compute_view.host(host)),
         to_site,
         rate: transfer_rate(measured),
         first_copy_bytes: bytes,

@@ -27,7 +27,7 @@ pub(in crate::routes) const ROUTES: &[Route] =
 const MAX_REASON_BYTES: usize = 123;
 
 async fn open_screen(mut call: Call) -> Result<Response, ApiError> {
-    let visit = ServerAccess::of_server(&mut call).await?;
+    let server_access = ServerAccess::of_server(&mut call).await?;
     websocket::accept(
         call,
         "use the server's tab Screen in the console",
@@ -35,8 +35,8 @@ async fn open_screen(mut call: Call) -> Result<Response, ApiError> {
             let (mut to_client, mut from_client) = socket.split();
             let result = tokio::select! {
                 biased;
-                error = visit.ended() => Err(error),
-                result = relay(&visit, &mut to_client, &mut from_client) => result,
+                error = server_access.ended() => Err(error),
+                result = relay(&server_access, &mut to_client, &mut from_client) => result,
             };
             let frame = result.err().map(|error| {
                 let reason = error.detail().chars().scan(0, |bytes, next| {
@@ -54,23 +54,26 @@ async fn open_screen(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn relay(
-    visit: &ServerAccess,
+    server_access: &ServerAccess,
     to_client: &mut SplitSink<Socket, Message>,
     from_client: &mut SplitStream<Socket>,
 ) -> Result<(), ApiError> {
-    let GuestSession { input, mut output } = visit
-        .enter(GuestAccess::Screen, SessionRequest::Screen(visit.server()))
+    let GuestSession { input, mut output } = server_access
+        .enter(
+            GuestAccess::Screen,
+            SessionRequest::Screen(server_access.server()),
+        )
         .await?;
-    let typing = async {
+    let forward_input = async {
         while let Some(Ok(message)) = from_client.next().await {
             if let Message::Binary(bytes) = message {
-                let _the_output_ends_too = input.send(Frame::Data(bytes.into())).await;
+                let _send_result = input.send(Frame::Data(bytes.into())).await;
             }
         }
     };
-    let showing = async {
+    let forward_output = async {
         loop {
-            let message = match timeout(visit.app.limits.heartbeat, output.recv()).await {
+            let message = match timeout(server_access.app.limits.heartbeat, output.recv()).await {
                 Ok(Some(Frame::Data(bytes))) => Message::binary(bytes),
                 Ok(Some(Frame::Failed(problem))) => return Err(api_error(problem)),
                 Ok(_) => return Ok(()),
@@ -82,7 +85,7 @@ async fn relay(
         }
     };
     tokio::select! {
-        () = typing => Ok(()),
-        result = showing => result,
+        () = forward_input => Ok(()),
+        result = forward_output => result,
     }
 }

@@ -99,23 +99,25 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let cluster = context.cluster();
     let staleness = context.live(async { cluster.staleness }).await;
-    let shown = context.view(|views| {
+    let response = context.view(|views| {
         let view = ComputeView {
             health: &health,
             staleness,
             ..context.compute(views, now)
         };
         let server = views.compute.server(id)?;
-        let mut shown = view.server_with_usage(server, usage.as_ref());
-        shown.survival = view.survival_of(server, &cluster);
-        shown.server.check = check_for(rights, server);
-        shown.server.safety = view.safety(server, rights.reaches_all());
-        if rights.has(Privilege::ServerEnter) && shown.server.endings.is_some() {
-            shown.server.endings = view.health_of(server).and_then(|seen| seen.endings.clone());
+        let mut response = view.server_with_usage(server, usage.as_ref());
+        response.survival = view.survival_of(server, &cluster);
+        response.server.check = check_for(rights, server);
+        response.server.safety = view.safety(server, rights.reaches_all());
+        if rights.has(Privilege::ServerEnter) && response.server.endings.is_some() {
+            response.server.endings = view
+                .health_of(server)
+                .and_then(|server_health| server_health.endings.clone());
         }
-        Some(shown)
+        Some(response)
     });
-    context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
+    context.json(&response.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
 
 pub(super) fn parse_nic_request(
@@ -133,8 +135,8 @@ pub(super) fn parse_nic_request(
     })
 }
 
-fn parse_mac(typed: &str) -> Result<Mac, ApiError> {
-    parse_field("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
+fn parse_mac(text: &str) -> Result<Mac, ApiError> {
+    parse_field("mac", text, "a MAC address such as 02:00:5e:10:00:01")
 }
 
 fn parse_backup_exclusion(
@@ -158,14 +160,14 @@ async fn chosen_source(
     image: Option<String>,
     iso: Option<String>,
 ) -> Result<Source, ApiError> {
-    let (typed, wants_iso) = match (template, image, iso) {
+    let (image_name, wants_iso) = match (template, image, iso) {
         (template, None, None) => {
             return Ok(Source::Template(
                 template.unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned()),
             ));
         }
-        (None, Some(typed), None) => (typed, false),
-        (None, None, Some(typed)) => (typed, true),
+        (None, Some(image_name), None) => (image_name, false),
+        (None, None, Some(image_name)) => (image_name, true),
         (.., None) => {
             return Err(ApiError::invalid_field(
                 "image",
@@ -181,11 +183,11 @@ async fn chosen_source(
     };
     call.catch_up_with_log().await;
     let views = call.app.ports.reads.views();
-    let source = find_source(&views, call.rights()?, typed.clone())?;
+    let source = find_source(&views, call.rights()?, image_name.clone())?;
     if wants_iso && !views.compute.is_iso(&source) {
         let advice = format!(
             "{} is no ISO; give an image from a file whose name ends in .iso",
-            quoted(&typed)
+            quoted(&image_name)
         );
         return Err(ApiError::invalid_field("iso", advice));
     }
@@ -227,7 +229,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
         .host
         .as_deref()
         .is_some_and(|typed| is_auto(&call.app, typed));
-    let typed_host = if is_anywhere {
+    let host_name = if is_anywhere {
         None
     } else {
         form.host.as_deref()
@@ -245,7 +247,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     };
     let new = NewServer {
         customer: form.customer.as_deref().map(short_name),
-        host: typed_host
+        host: host_name
             .map(|typed| find_host(&call.app, "host", typed))
             .transpose()?,
         pool: form.pool,
@@ -264,7 +266,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let password = seal_root_password(&mut call, form.root_password).await?;
     let app = call.app.clone();
     // Check the host again: a missing prerequisite may have been installed a moment ago.
-    let host = named_or_local_host(&app, typed_host)?;
+    let host = named_or_local_host(&app, host_name)?;
     if app
         .ports
         .reads
@@ -316,7 +318,8 @@ async fn refuse_disk_below_data(
     };
     let shrinks = |server: &&Server| {
         server.profile.engine == EngineKind::Lxc
-            && ServerOption::disk_bytes(&server.profile.options).is_none_or(|had| wanted < *had)
+            && ServerOption::disk_bytes(&server.profile.options)
+                .is_none_or(|current_limit| wanted < *current_limit)
     };
     let host = call
         .app

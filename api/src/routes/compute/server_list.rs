@@ -169,29 +169,29 @@ async fn list<T: Serialize>(
         .filter(|kind| !kind.is_empty())
         .map(|kind| with_alert(&context, rights, &kind))
         .transpose()?;
-    let is_asked = |server: &Server| {
+    let matches_query = |server: &Server| {
         rights.reaches(&server.profile.customer)
             && host.is_none_or(|host| server.place.host == host)
             && alerted.as_ref().is_none_or(|ids| ids.contains(&server.id))
     };
-    let seen = FetchedHealth::of(&call.app, &context, is_asked).await;
-    context.json(&seen.view(&context, |shown| {
-        let mut rows = shown.rows(
-            shown
+    let health = FetchedHealth::of(&call.app, &context, matches_query).await;
+    context.json(&health.view(&context, |compute_view| {
+        let mut rows = compute_view.rows(
+            compute_view
                 .compute
                 .servers()
-                .filter(|server| is_asked(server) && is_found(shown, &search, server)),
+                .filter(|server| matches_query(server) && is_found(compute_view, &search, server)),
         );
         rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));
-        let wanted = pbx.trim().to_lowercase();
+        let pbx_filter = pbx.trim().to_lowercase();
         rows.retain(|row| {
             pbx_of(row)
                 .unwrap_or_default()
                 .to_lowercase()
-                .contains(&wanted)
+                .contains(&pbx_filter)
         });
         let [trouble, down, no_copy, no_backup, stopped] =
-            FILTERS.map(|(_, keeps)| rows.iter().filter(|row| keeps(row)).count());
+            FILTERS.map(|(_, predicate)| rows.iter().filter(|row| predicate(row)).count());
         let counts = ServerCounts {
             all: rows.len(),
             trouble,
@@ -200,14 +200,14 @@ async fn list<T: Serialize>(
             no_backup,
             stopped,
         };
-        for (_, keeps) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) {
-            rows.retain(keeps);
+        for (_, predicate) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) {
+            rows.retain(predicate);
         }
         rows.sort_by_key(|row| &row.server.profile.name);
-        sort(shown, &mut rows, order);
+        sort(compute_view, &mut rows, order);
         answer(
             MatchingServers {
-                shown,
+                shown: compute_view,
                 rows,
                 counts,
                 page,
@@ -222,15 +222,15 @@ fn pbx_of<'a>(row: &ServerRow<'a>) -> Option<&'a str> {
     row.service?.pbx.as_deref()
 }
 
-fn is_found(shown: ComputeView<'_>, search: &NameSearch, server: &Server) -> bool {
+fn is_found(compute_view: ComputeView<'_>, search: &NameSearch, server: &Server) -> bool {
     let Server { profile, place, .. } = server;
     search.finds(&profile.name)
-        || shown
+        || compute_view
             .health_of(server)
-            .and_then(|seen| seen.service.pbx.as_ref())
+            .and_then(|health| health.service.pbx.as_ref())
             .is_some_and(|pbx| search.finds(pbx))
-        || shown.finds_customer(search, &profile.customer)
-        || search.finds(&shown.host_name(place.host))
+        || compute_view.finds_customer(search, &profile.customer)
+        || search.finds(&compute_view.host_name(place.host))
         || profile.addresses().any(|address| {
             search.finds(&address.network) || search.finds(&address.address.to_string())
         })
@@ -253,10 +253,11 @@ fn with_alert(
         let open = context
             .past()
             .map_or_else(|| alerts::open(views, &cluster, &[], now), alerts::recorded);
-        let seen = open.iter().filter(|alert| {
+        let visible = open.iter().filter(|alert| {
             alert.kind == kind && context.compute(views, now).sees_alert(alert, None, rights)
         });
-        seen.flat_map(|alert| &alert.servers)
+        visible
+            .flat_map(|alert| &alert.servers)
             .map(|server| server.id)
             .collect()
     }))

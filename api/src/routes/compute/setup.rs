@@ -19,12 +19,12 @@ const MAX_SETUP_BYTES: usize = 32 << 10;
 /// The characters of a SIP password. None is easily mistaken for another on a phone's screen.
 const PASSWORD_CHARACTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
-pub(super) fn check_root_password(typed: &str) -> Result<(), ApiError> {
-    let (least, most) = ROOT_PASSWORD_LENGTH_RANGE;
-    if !(least..=most).contains(&typed.len()) || typed.contains(char::is_control) {
+pub(super) fn check_root_password(password: &str) -> Result<(), ApiError> {
+    let (min_bytes, max_bytes) = ROOT_PASSWORD_LENGTH_RANGE;
+    if !(min_bytes..=max_bytes).contains(&password.len()) || password.contains(char::is_control) {
         return Err(ApiError::invalid_field(
             "root_password",
-            format!("use one line of {least} to {most} bytes"),
+            format!("use one line of {min_bytes} to {max_bytes} bytes"),
         ));
     }
     Ok(())
@@ -32,15 +32,17 @@ pub(super) fn check_root_password(typed: &str) -> Result<(), ApiError> {
 
 pub(super) async fn seal_root_password(
     call: &mut Call,
-    typed: Option<String>,
+    password: Option<String>,
 ) -> Result<Option<Sealed>, ApiError> {
-    let Some(typed) = typed else { return Ok(None) };
-    check_root_password(&typed)?;
+    let Some(password) = password else {
+        return Ok(None);
+    };
+    check_root_password(&password)?;
     call.hide_body()?;
     let secrets = call.app.ports.secrets.clone();
     Ok(Some(
         secrets
-            .seal(typed.into_bytes(), ROOT_PASSWORD.to_owned())
+            .seal(password.into_bytes(), ROOT_PASSWORD.to_owned())
             .await?,
     ))
 }
@@ -171,7 +173,7 @@ pub(super) fn check_variables(variables: &[String]) -> Result<(), ApiError> {
 /// Refuses a text that is not one line of `authorized_keys`: options if any, the key's type, the
 /// key in base64, and a comment if any.
 fn check_ssh_key(line: &str) -> Result<(), ApiError> {
-    let words: Vec<&str> = line.split_ascii_whitespace().collect();
+    let fields: Vec<&str> = line.split_ascii_whitespace().collect();
     let is_key = |pair: &[&str]| {
         let [kind, key] = pair else { return false };
         // The decoded key must begin with the length of its type's name, in four bytes, and that
@@ -189,7 +191,7 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
         "this is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned()
     } else if line.contains("BEGIN SSH2 PUBLIC KEY") {
         "this key is in the form of PuTTY; convert it with `ssh-keygen -i -f FILE`".to_owned()
-    } else if line.contains(['\n', '\r', '\0']) || !words.windows(2).any(is_key) {
+    } else if line.contains(['\n', '\r', '\0']) || !fields.windows(2).any(is_key) {
         format!(
             "{} is not a public key, such as 'ssh-ed25519 AAAAC3Nz… ada@example.net'",
             quoted(&format!("{line:.24}"))
@@ -227,13 +229,13 @@ mod tests {
             ]
             .concat(),
         );
-        for right in [
+        for valid_line in [
             format!("ssh-ed25519 {key}"),
             format!("from=\"10.0.0.0/8\" ssh-ed25519 {key} ada at home"),
         ] {
-            assert!(check_ssh_key(&right).is_ok(), "{right}");
+            assert!(check_ssh_key(&valid_line).is_ok(), "{valid_line}");
         }
-        let wrong = [
+        let invalid_lines = [
             (format!("ssh-rsa {key}"), "not a public key"),
             (format!("ssh-ed25519 {key:.40}"), "not a public key"),
             (format!("ssh-ed25519 {key:.64}"), "not a public key"),
@@ -250,7 +252,7 @@ mod tests {
                 "ssh-keygen -i",
             ),
         ];
-        for (line, advice) in wrong {
+        for (line, advice) in invalid_lines {
             assert!(
                 check_ssh_key(&line).unwrap_err().detail().contains(advice),
                 "{line}"

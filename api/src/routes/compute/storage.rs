@@ -42,22 +42,22 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let now = context.now();
     let app = call.app.clone();
-    let asked: Vec<HostId> = context.view(|views| {
-        let answers = |host: &HostId| {
+    let queried: Vec<HostId> = context.view(|views| {
+        let is_answering = |host: &HostId| {
             ComputeView::new(views, now).is_active(*host)
                 && views.compute.capabilities_of(*host).is_ok()
         };
-        hosts_for_servers(views).filter(answers).collect()
+        hosts_for_servers(views).filter(is_answering).collect()
     });
     let spaces = context
-        .live(async { join_all(asked.iter().map(|host| app.ports.engines.space(*host))).await })
+        .live(async { join_all(queried.iter().map(|host| app.ports.engines.space(*host))).await })
         .await;
     context.json(&context.view(|views| {
         let space = |host| {
-            asked
+            queried
                 .iter()
                 .zip(&spaces)
-                .find(|(asked, _)| **asked == host)
+                .find(|(queried, _)| **queried == host)
                 .map(|(_, space)| space.as_slice())
         };
         let rows = hosts_for_servers(views).map(|host| {
@@ -185,6 +185,6 @@ async fn change_pool(
 async fn list_templates(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let now = context.now();
-    let this = context.cluster().this;
-    context.json(&context.view(|views| ComputeView::new(views, now).templates(this)))
+    let this_host = context.cluster().this;
+    context.json(&context.view(|views| ComputeView::new(views, now).templates(this_host)))
 }

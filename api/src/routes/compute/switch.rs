@@ -39,7 +39,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let page = requested_page(&call)?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let shown = ComputeView::new(views, now);
+        let compute_view = ComputeView::new(views, now);
         let server = find_server(views, call.rights()?, call.path_value("vps"))?;
         // The points that a deleted server has left behind are listed under the server restored
         // from it.
@@ -59,7 +59,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
         Ok::<_, ApiError>(
             paginate(
                 &call.pages,
-                shown,
+                compute_view,
                 points,
                 page,
                 |point: &&log_format::event::RecoveryPoint| {
@@ -71,7 +71,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
                     )
                 },
             )
-            .map(|point| shown.point(point)),
+            .map(|point| compute_view.point(point)),
         )
     })?)
 }
@@ -151,8 +151,12 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let to = to.map_or_else(
         || {
             let compute = &call.app.ports.reads.views().compute;
-            let gone = || Refused::NotFound("virtual server", server.to_string());
-            takeover_target(compute, compute.server(server).ok_or_else(gone)?, point)
+            let not_found = || Refused::NotFound("virtual server", server.to_string());
+            takeover_target(
+                compute,
+                compute.server(server).ok_or_else(not_found)?,
+                point,
+            )
         },
         Ok,
     )?;
@@ -183,10 +187,10 @@ pub(super) fn takeover_target(
             .or_else(|| compute.recoveries(server).next()),
     };
     let name = &server.profile.name;
-    let which = if point.is_some() { "this" } else { "a" };
+    let article = if point.is_some() { "this" } else { "a" };
     let detail = || {
         RefusalText::advised(
-            format!("no other host has {which} recovery point of {name}"),
+            format!("no other host has {article} recovery point of {name}"),
             format!("see `palisade server points {name}`"),
         )
     };

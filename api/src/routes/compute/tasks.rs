@@ -73,10 +73,10 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let server = server
         .map(|typed| context.view(|views| find_server(views, &rights, &typed)))
         .transpose()?;
-    let is_asked =
+    let is_of_requested_server =
         |task: &Task| server.is_none() || [task.server(), task.reads()].contains(&server);
     let is_followed = |task: &Task| {
-        is_asked(task)
+        is_of_requested_server(task)
             && rights.reaches(
                 task.subject
                     .as_ref()
@@ -87,7 +87,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let progress = context.live(fetch_task_progress(&app, is_followed)).await;
     let now = context.now();
     context.json(&context.view(|views| {
-        let shown = ComputeView {
+        let compute_view = ComputeView {
             progress: &progress,
             health: &health,
             ..ComputeView::new(views, now)
@@ -96,9 +96,10 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
             rights: &rights,
             views,
         };
-        let is_found = |task: &Task| match &task.subject {
+        let matches_search = |task: &Task| match &task.subject {
             Some(subject) => {
-                search.finds(&subject.name) || shown.finds_customer(&search, &subject.customer)
+                search.finds(&subject.name)
+                    || compute_view.finds_customer(&search, &subject.customer)
             }
             None => search.finds(task.image_name().unwrap_or(&task.at.pool)),
         };
@@ -108,12 +109,19 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
             })
         };
         let tasks = views.compute.tasks().filter(|task| {
-            is_asked(task) && viewer.sees_task(task) && has_state(task) && is_found(task)
+            is_of_requested_server(task)
+                && viewer.sees_task(task)
+                && has_state(task)
+                && matches_search(task)
         });
-        paginate(&call.pages, shown, Vec::from_iter(tasks), page, |task| {
-            task.id
-        })
-        .map(|task| shown.task(task))
+        paginate(
+            &call.pages,
+            compute_view,
+            Vec::from_iter(tasks),
+            page,
+            |task| task.id,
+        )
+        .map(|task| compute_view.task(task))
     }))
 }
 
@@ -132,12 +140,12 @@ async fn show_task(mut call: Call) -> Result<Response, ApiError> {
         .await;
     let now = context.now();
     let task = context.view(|views| {
-        let shown = ComputeView {
+        let compute_view = ComputeView {
             progress: &progress,
             health: &health,
             ..ComputeView::new(views, now)
         };
-        views.compute.task(id).map(|task| shown.task(task))
+        views.compute.task(id).map(|task| compute_view.task(task))
     });
     context.json(&task.ok_or_else(|| Refused::NotFound("task", id.to_string()))?)
 }

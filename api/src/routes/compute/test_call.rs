@@ -41,7 +41,7 @@ async fn make(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
     let write = call.write()?;
     let ports = &call.app.ports;
-    let made = ports
+    let result = ports
         .engines
         .test_call(host_to_call_from(&call.app, id)?, id)
         .await
@@ -57,13 +57,13 @@ async fn make(mut call: Call) -> Result<Response, ApiError> {
         })?;
     let record = ComputeCommand::TestCall {
         server: id,
-        command: TestCallCommand::Record(made),
+        command: TestCallCommand::Record(result),
     };
     write.submit(ports, CommandBody::compute(record)).await?;
     let recorded = RecordedTestCall {
         at: ports.reads.now(),
         occasion: TestCallOccasion::Request,
-        call: made,
+        call: result,
     };
     respond::json(StatusCode::OK, &test_call(recorded))
 }

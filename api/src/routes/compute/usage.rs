@@ -57,9 +57,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let rights = call.rights()?.clone();
     let now = context.now();
-    let present = context.view(|views| views.compute.usage().month_at(now));
-    let month = month.as_deref().map_or(Ok(present), |typed| {
-        let advice = || format!("{} is not a month such as {present}", quoted(typed));
+    let current_month = context.view(|views| views.compute.usage().month_at(now));
+    let month = month.as_deref().map_or(Ok(current_month), |typed| {
+        let advice = || format!("{} is not a month such as {current_month}", quoted(typed));
         Month::parse(typed).ok_or_else(|| ApiError::invalid_parameter("month", advice()))
     })?;
     // A host that is behind would show a closed month without its last day.
@@ -73,7 +73,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         BTreeMap::new()
     };
     let customer = customer.as_deref().map(projections::decide::short_name);
-    let shown = context.view(|views| {
+    let report = context.view(|views| {
         let book = views.compute.usage();
         let accounts = &views.accounts;
         if book.has_forgotten(month) {
@@ -91,21 +91,21 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let mut rows = book.month_with(month, further);
         // A name refers to the last customer that had it. The provider finds earlier ones in the
         // unfiltered list.
-        let is_seen = |ServerUsage { subject, .. }: &ServerUsage| {
+        let is_visible = |ServerUsage { subject, .. }: &ServerUsage| {
             let name = &subject.customer;
             let ids = [book.customer_of(subject), book.customer_named(name)]
                 .map(|found| found.map(|customer| customer.id));
-            let is_last = matches!(ids, [other_context, last] if other_context == last);
+            let is_last = matches!(ids, [owner_id, last] if owner_id == last);
             match &customer {
                 None if rights.reaches_all() => true,
-                asked => {
+                requested => {
                     is_last
                         && rights.reaches(name)
-                        && asked.as_ref().is_none_or(|asked| asked == name)
+                        && requested.as_ref().is_none_or(|requested| requested == name)
                 }
             }
         };
-        rows.retain(is_seen);
+        rows.retain(is_visible);
         if let Some(name) = customer.clone().filter(|name| {
             rows.is_empty() && !(accounts.has_customer(name) && rights.reaches(name))
         }) {
@@ -133,9 +133,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     })?;
     match format.as_deref() {
         Some("csv") => {
-            Ok(context.stamp(respond::text_of("text/csv; charset=utf-8", shown.to_csv())))
+            Ok(context.stamp(respond::text_of("text/csv; charset=utf-8", report.to_csv())))
         }
-        _ => context.json(&shown),
+        _ => context.json(&report),
     }
 }
 
@@ -143,7 +143,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 async fn fetch_open_days(app: &App) -> BTreeMap<HostId, OpenDays> {
     let hosts = {
         let views = app.ports.reads.views();
-        let shown = ComputeView::new(&views, views.last_accepted_at());
+        let compute_view = ComputeView::new(&views, views.last_accepted_at());
         let voters = views
             .hosts
             .rows()
@@ -151,7 +151,7 @@ async fn fetch_open_days(app: &App) -> BTreeMap<HostId, OpenDays> {
         Vec::from_iter(
             voters
                 .map(|row| row.host)
-                .filter(|host| shown.is_active(*host)),
+                .filter(|host| compute_view.is_active(*host)),
         )
     };
     let answers = join_all(
@@ -160,9 +160,9 @@ async fn fetch_open_days(app: &App) -> BTreeMap<HostId, OpenDays> {
             .map(|host| app.ports.resource_metrics.open_usage(host)),
     )
     .await;
-    let mut all = Vec::from_iter(answers.into_iter().flatten().flatten());
-    all.sort_by_key(|(_, days)| days.until);
+    let mut reports = Vec::from_iter(answers.into_iter().flatten().flatten());
+    reports.sort_by_key(|(_, days)| days.until);
     let mut newest = BTreeMap::new();
-    newest.extend(all);
+    newest.extend(reports);
     newest
 }

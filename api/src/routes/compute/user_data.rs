@@ -40,7 +40,7 @@ pub(super) fn validation_error(text: &str) -> Option<String> {
 }
 
 fn syntax_error(text: &str, is_list: bool) -> Option<(usize, String)> {
-    let line_of = |error: &serde_norway::Error| error.location().map(|place| place.line());
+    let line_of = |error: &serde_norway::Error| error.location().map(|location| location.line());
     if let Err(error) = serde_norway::from_str::<IgnoredAny>(text) {
         let last_document = || {
             (1..)
@@ -68,8 +68,10 @@ fn syntax_error(text: &str, is_list: bool) -> Option<(usize, String)> {
 /// The first tab or look-alike of a space before a line's value. The parser takes most of them for
 /// part of a key.
 fn unusual_whitespace(text: &str) -> Option<(usize, String)> {
-    let is_false =
-        |one: &char| (one.is_whitespace() && *one != ' ') || matches!(one, '\u{200b}' | '\u{feff}');
+    let is_unusual_space = |character: &char| {
+        (character.is_whitespace() && *character != ' ')
+            || matches!(character, '\u{200b}' | '\u{feff}')
+    };
     // The indentation of the line that started a YAML block scalar, which may contain anything.
     let mut block = None;
     (1..).zip(text.lines()).find_map(|(number, line)| {
@@ -79,12 +81,15 @@ fn unusual_whitespace(text: &str) -> Option<(usize, String)> {
         }
         let code = line.split(" #").next().unwrap_or_default().trim_end();
         block = code
-            .trim_end_matches(|one: char| one.is_ascii_digit() || "+-".contains(one))
+            .trim_end_matches(|character: char| {
+                character.is_ascii_digit() || "+-".contains(character)
+            })
             .ends_with(['|', '>'])
             .then_some(depth);
         let key = line.trim_start_matches([' ', '-']);
-        let rest =
-            key.trim_start_matches(|one: char| one.is_ascii_alphanumeric() || "_-".contains(one));
+        let rest = key.trim_start_matches(|character: char| {
+            character.is_ascii_alphanumeric() || "_-".contains(character)
+        });
         let after_key = rest
             .strip_prefix(':')
             .or(rest.trim_start().starts_with(':').then_some(rest));
@@ -93,7 +98,7 @@ fn unusual_whitespace(text: &str) -> Option<(usize, String)> {
                 .trim_start_matches(' ')
                 .chars()
                 .next()
-                .filter(is_false)
+                .filter(is_unusual_space)
         })?;
         let what = if found == '\t' {
             "a tab".to_owned()
@@ -110,7 +115,7 @@ mod tests {
 
     #[test]
     fn what_cloud_init_would_drop_is_refused_with_its_line() {
-        for (text, line, words) in [
+        for (text, line, expected) in [
             ("packages:\n\t- secret", 3, "a tab"),
             ("password:\tsecret", 2, "a tab"),
             ("users:\n  - name:\u{a0}secret", 3, "U+00A0"),
@@ -120,12 +125,12 @@ mod tests {
             ("a: 1\n---\nb: secret", 3, "more than one document"),
             ("password=secret", 2, "keys with values"),
         ] {
-            let said = validation_error(&format!("#cloud-config\n{text}\n")).unwrap();
+            let error = validation_error(&format!("#cloud-config\n{text}\n")).unwrap();
             assert!(
-                said.starts_with(&format!("line {line} ")) && said.contains(words),
-                "{said}"
+                error.starts_with(&format!("line {line} ")) && error.contains(expected),
+                "{error}"
             );
-            assert!(!said.contains("secret"), "{said}");
+            assert!(!error.contains("secret"), "{error}");
         }
     }
 

@@ -94,9 +94,9 @@ impl File {
             file.add(line, found, options)
         });
         if file.is_too_long() {
-            let most = capacity(*list);
+            let max_networks = capacity(*list);
             return Err(too_large(format!(
-                "the file has more than {most} networks, the most that the list can hold"
+                "the file has more than {max_networks} networks, the most that the list can hold"
             )));
         }
         match summary {
@@ -180,7 +180,7 @@ impl File {
         };
         if let Some((network, shortest)) = range
             .networks()
-            .find_map(|one| Some((one, too_wide(&one)?)))
+            .find_map(|network| Some((network, too_wide(&network)?)))
         {
             let reason = format!("{network} is wider than /{shortest}; use smaller networks");
             return leave_out(&mut self.answer, line, LeftOutKind::TooWide, reason);
@@ -241,12 +241,12 @@ impl File {
 
     /// Why the user must confirm a range; `None` if it needs no confirmation.
     fn doubt(&self, range: AddressRange) -> Option<String> {
-        let meets = |network: &IpNet| {
-            self.private.iter().any(|other_network| {
-                other_network.contains(network) || network.contains(other_network)
-            })
+        let overlaps_private = |network: &IpNet| {
+            self.private
+                .iter()
+                .any(|private| private.contains(network) || network.contains(private))
         };
-        if let Some(network) = range.networks().find(meets) {
+        if let Some(network) = range.networks().find(overlaps_private) {
             return Some(format!(
                 "{} is private, and your own systems may be in it",
                 address_text(network)

@@ -99,10 +99,10 @@ fn entry(change: Change) -> LogEntry {
 fn voters_are_the_largest_odd_number_of_one_to_seven_hosts() {
     let expected = [(1, 1), (2, 1), (3, 3), (4, 3), (5, 5), (6, 5), (7, 7)];
     for (count, voters) in expected {
-        let all: Vec<u64> = (1..=count).collect();
-        let (end, leader, _) = run(&desired(&all, &[]), members(&[1], &[]), 1, &[]);
+        let host_ids: Vec<u64> = (1..=count).collect();
+        let (end, leader, _) = run(&desired(&host_ids, &[]), members(&[1], &[]), 1, &[]);
         assert_eq!(end.voters.len(), voters, "{count} hosts");
-        assert_eq!(end.voters.len() + end.learners.len(), all.len());
+        assert_eq!(end.voters.len() + end.learners.len(), host_ids.len());
         assert_eq!(leader, host(1));
     }
 }
@@ -120,8 +120,8 @@ fn the_plan_reaches_the_desired_members_from_any_start() {
                 voters_of(new.len()),
                 "{from} to {to}: {steps:?}"
             );
-            let all: BTreeSet<_> = end.voters.iter().chain(&end.learners).copied().collect();
-            assert_eq!(all, hosts(&new), "{from} to {to}");
+            let member_ids: BTreeSet<_> = end.voters.iter().chain(&end.learners).copied().collect();
+            assert_eq!(member_ids, hosts(&new), "{from} to {to}");
             assert!(end.voters.contains(&leader), "{from} to {to}");
         }
     }
@@ -330,7 +330,7 @@ fn a_learner_has_caught_up_after_five_seconds_close_behind() {
 
 #[test]
 fn folding_entries_gives_the_members_that_raft_has() {
-    let mut found = members(&[1, 2, 3], &[]);
+    let mut folded = members(&[1, 2, 3], &[]);
     for (change, expected) in [
         (Change::AddLearner(host(4)), members(&[1, 2, 3], &[4])),
         (Change::Promote(host(4)), members(&[1, 2, 3, 4], &[])),
@@ -340,7 +340,7 @@ fn folding_entries_gives_the_members_that_raft_has() {
         (Change::Remove(host(4)), members(&[1], &[])),
         (Change::Remove(host(1)), members(&[1], &[])),
     ] {
-        found = members_after(found, &entry(change));
-        assert_eq!(found, expected, "{change:?}");
+        folded = members_after(folded, &entry(change));
+        assert_eq!(folded, expected, "{change:?}");
     }
 }

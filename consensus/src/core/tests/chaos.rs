@@ -22,8 +22,8 @@ fn acknowledged_entries_survive_random_faults() {
             chaos.step();
         }
         chaos.heal();
-        let told = chaos.cluster.hosts.values().flat_map(|host| &host.told);
-        installed += told
+        let effects = chaos.cluster.hosts.values().flat_map(|host| &host.told);
+        installed += effects
             .filter(|effect| matches!(effect, Effect::SnapshotInstalled { .. }))
             .count();
     }
@@ -138,11 +138,11 @@ impl Chaos {
             if waiting == 0 {
                 return;
             }
-            let near = self.random.next() % waiting.min(8);
+            let queue_index = self.random.next() % waiting.min(8);
             let in_flight = self
                 .cluster
                 .network
-                .remove(usize::try_from(near).unwrap())
+                .remove(usize::try_from(queue_index).unwrap())
                 .unwrap();
             if self.random.next().is_multiple_of(16) {
                 self.cluster.network.push_back(in_flight.clone());

@@ -144,14 +144,14 @@ impl Cluster {
         wal: Wal<MemoryDisk>,
         restored: Restored,
         id: HostId,
-        lives: u64,
+        restarts: u64,
     ) -> Host {
         let base = restored.base.index;
         let snapshot = restored.snapshot.clone();
         let mut config = CoreConfig::new(id);
         (self.configure)(&mut config);
         let hard_state = restored.hard_state;
-        let seed = self.seed ^ (lives << 32);
+        let seed = self.seed ^ (restarts << 32);
         let core = Core::new(&config, restored, Box::new(wal.reader()), seed).unwrap();
         let mut host = Host {
             core,
@@ -166,7 +166,7 @@ impl Cluster {
             fetching: None,
             snapshot,
             retire_below: LogIndex::default(),
-            lives,
+            lives: restarts,
         };
         host.catch_up();
         host
@@ -177,7 +177,7 @@ impl Cluster {
         let Host {
             disk,
             wal,
-            lives,
+            lives: restarts,
             snapshot,
             ..
         } = self.hosts.remove(&id).unwrap();
@@ -188,7 +188,7 @@ impl Cluster {
             snapshot,
             ..Restored::from(recovered)
         };
-        let started = self.start(disk, wal, restored, id, lives + 1);
+        let started = self.start(disk, wal, restored, id, restarts + 1);
         self.hosts.insert(id, started);
     }
 
@@ -250,11 +250,11 @@ impl Cluster {
                 } => {
                     // The members are the same on every host, except on a learner that its snapshot
                     // does not list.
-                    let known = self
+                    let recorded_members = self
                         .members
                         .entry(index)
                         .or_insert_with(|| conf_state.clone());
-                    assert_eq!(known.voters, conf_state.voters);
+                    assert_eq!(recorded_members.voters, conf_state.voters);
                     host.told.push(effect);
                 }
                 Effect::Proposed { .. }
@@ -325,14 +325,14 @@ impl Cluster {
             return false;
         };
         let number = request.number;
-        let then = host.write(request);
+        let messages = host.write(request);
         self.input(id, Input::Persisted { number });
         let in_flight = |(to, message)| InFlight {
             from: id,
             to,
             message,
         };
-        self.network.extend(then.into_iter().map(in_flight));
+        self.network.extend(messages.into_iter().map(in_flight));
         true
     }
 

@@ -23,8 +23,8 @@ fn every_host_reports_membership_changes_with_their_entry() {
     let ticket = change(&mut cluster, 1, Change::Demote(host(3)));
     cluster.settle();
     cluster.ticks(3);
-    let (found, at) = proposed(&cluster, host(1))[0];
-    assert_eq!((found, at.index), (ticket, index(2)));
+    let (proposed_ticket, at) = proposed(&cluster, host(1))[0];
+    assert_eq!((proposed_ticket, at.index), (ticket, index(2)));
     let members = ConfState::new([1, 2].map(host), [host(3)]);
     for id in 1..=3 {
         assert_eq!(
@@ -97,19 +97,22 @@ fn inapplicable_changes_are_refused_without_an_entry() {
         (1, Change::Demote(host(1)), Refusal::ChangeInapplicable),
     ];
     let last = cluster.status(host(1)).last;
-    for (id, wanted, reason) in cases {
-        let ticket = change(&mut cluster, id, wanted);
+    for (id, requested, reason) in cases {
+        let ticket = change(&mut cluster, id, requested);
         assert_eq!(
             refused(&cluster, host(id)).last(),
             Some(&(ticket, reason)),
-            "{wanted:?}"
+            "{requested:?}"
         );
     }
     assert_eq!(cluster.status(host(1)).last, last);
     cluster.input(host(1), Input::Transfer { to: host(2) });
-    let during = change(&mut cluster, 1, Change::AddLearner(host(4)));
+    let during_transfer = change(&mut cluster, 1, Change::AddLearner(host(4)));
     let reason = Refusal::Transferring { to: host(2) };
-    assert_eq!(refused(&cluster, host(1)).last(), Some(&(during, reason)));
+    assert_eq!(
+        refused(&cluster, host(1)).last(),
+        Some(&(during_transfer, reason))
+    );
 }
 
 #[test]
@@ -118,8 +121,8 @@ fn an_old_leader_is_replaced_and_removed_without_interruption() {
     cluster.propose(host(1), &[b"before"]);
     cluster.settle();
     cluster.add(host(4), &ConfState::new([1, 2, 3].map(host), []));
-    for wanted in [Change::AddLearner(host(4)), Change::Promote(host(4))] {
-        change(&mut cluster, 1, wanted);
+    for requested in [Change::AddLearner(host(4)), Change::Promote(host(4))] {
+        change(&mut cluster, 1, requested);
         cluster.ticks(4);
     }
     cluster.input(host(1), Input::Transfer { to: host(4) });
@@ -222,7 +225,7 @@ fn a_host_with_two_unapplied_changes_applies_the_first() {
         "and no further: the second may be nowhere else"
     );
     assert_eq!(core.status().voters, [2, 3].map(host));
-    let mut asked = Vec::new();
+    let mut asked_hosts = Vec::new();
     for _ in 0..40 {
         core.handle(Input::Tick, &mut effects);
         for effect in std::mem::take(&mut effects) {
@@ -236,13 +239,13 @@ fn a_host_with_two_unapplied_changes_applies_the_first() {
             } else if let Effect::Send { to, message } = effect
                 && message.msg_type == MessageType::MsgRequestPreVote
             {
-                asked.push(to);
+                asked_hosts.push(to);
             }
         }
     }
     assert!(
-        asked.contains(&host(2)) && !asked.contains(&host(1)),
-        "{asked:?}"
+        asked_hosts.contains(&host(2)) && !asked_hosts.contains(&host(1)),
+        "{asked_hosts:?}"
     );
 }
 

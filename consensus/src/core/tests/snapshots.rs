@@ -44,18 +44,18 @@ fn retired_entries_are_read_from_their_chapters() {
     fill(&mut cluster, 10);
     cluster.retire(host(1), index(6));
     let core = &cluster.hosts[&host(1)].core;
-    let low = |low| {
+    let entries_from = |entries_from| {
         raft::Storage::entries(
             core.node.store(),
-            low,
+            entries_from,
             9,
             None,
             raft::GetEntriesContext::empty(false),
         )
-        .map(|found| found.len())
+        .map(|entries| entries.len())
     };
-    assert!(low(6).is_err());
-    assert_eq!(low(7).unwrap(), 2);
+    assert!(entries_from(6).is_err());
+    assert_eq!(entries_from(7).unwrap(), 2);
     assert_eq!(
         core.entries(index(6), index(9), 1_000).unwrap().len(),
         3,

@@ -127,24 +127,24 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
         Ok(start) => start,
         Err(ended) => return log(&ended, None),
     };
-    let left = GREETING_TIME.saturating_sub(began.elapsed());
+    let time_left = GREETING_TIME.saturating_sub(began.elapsed());
     if offers(&start.client_hello(), pairing::PAIRING_ALPN) {
         return log(
-            &serve::other_cluster(&shared, start, slot, left).await,
+            &serve::other_cluster(&shared, start, slot, time_left).await,
             None,
         );
     }
-    accept_host(shared, start, source, slot, left).await;
+    accept_host(shared, start, source, slot, time_left).await;
 }
 
 /// Serves the connection of a member, or of a host that wants to join. The client must send its
-/// greeting within `left`.
+/// greeting within `time_left`.
 async fn accept_host(
     shared: Arc<Shared>,
     start: StartHandshake<TcpStream>,
     source: IpAddr,
     slot: Slot,
-    left: Duration,
+    time_left: Duration,
 ) {
     let greeting = async {
         let tls = shared.tls();
@@ -171,7 +171,7 @@ async fn accept_host(
         let hello = greet(&shared, &mut stream, host).await?;
         Ok((stream, AcceptedClient::Peer(host, hello)))
     };
-    let greeted = timeout(left, before_stop(&shared, greeting))
+    let greeted = timeout(time_left, before_stop(&shared, greeting))
         .await
         .unwrap_or(Err(Ended::Mute));
     // A joining host keeps its slot for unauthenticated connections.
@@ -274,7 +274,7 @@ impl Purpose {
 fn offers(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
     hello
         .alpn()
-        .is_some_and(|mut offered| offered.any(|one| one == wanted))
+        .is_some_and(|mut offered| offered.any(|protocol| protocol == wanted))
 }
 
 /// The client after the handshake.
@@ -400,7 +400,7 @@ async fn greet(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     host: HostId,
 ) -> Result<Hello, Ended> {
-    let ours = Hello {
+    let our_hello = Hello {
         identity: shared.identity,
         protocol_min: PROTOCOL,
         protocol_max: PROTOCOL,
@@ -408,23 +408,23 @@ async fn greet(
         channel: Channel::Raft,
         instance: shared.instance,
     };
-    let ours = frame::encode_hello(&ours).unwrap_or_default();
-    stream.write_all(&ours).await.map_err(Ended::Write)?;
+    let our_hello = frame::encode_hello(&our_hello).unwrap_or_default();
+    stream.write_all(&our_hello).await.map_err(Ended::Write)?;
     stream.flush().await.map_err(Ended::Write)?;
-    let theirs = match frame::read(stream, MAX_HELLO).await? {
-        Frame::Hello(theirs) => theirs,
+    let their_hello = match frame::read(stream, MAX_HELLO).await? {
+        Frame::Hello(their_hello) => their_hello,
         Frame::Removed => return Err(Ended::Removed),
         Frame::IncarnationMismatch => return Err(Ended::IncarnationRejected),
         Frame::Message(_) | Frame::Idle(_) | Frame::Extra(_) | Frame::Twin(_) => {
             return Err(Ended::NoGreeting);
         }
     };
-    check(shared, &theirs, host)?;
-    if shared.has_other_incarnation(host, theirs.identity.incarnation) {
+    check(shared, &their_hello, host)?;
+    if shared.has_other_incarnation(host, their_hello.identity.incarnation) {
         reject_and_close(stream, frame::encode_incarnation_mismatch()).await;
         return Err(Ended::IncarnationMismatch { host });
     }
-    Ok(theirs)
+    Ok(their_hello)
 }
 
 /// Sends a host the reason why it is rejected, and closes the connection.
@@ -433,17 +433,17 @@ async fn reject_and_close(
     reason: Option<Bytes>,
 ) {
     let bytes = reason.unwrap_or_default();
-    let say = async {
+    let send_and_drain = async {
         stream.write_all(&bytes).await?;
         stream.shutdown().await?;
         // Reads the remaining data, so that closing does not discard the outgoing message.
         tokio::io::copy(&mut stream.take(MAX_DISCARDED), &mut tokio::io::sink()).await
     };
     // The connection ends, whether the host received the message or not.
-    let _ = timeout(CLOSE_TIME, say).await;
+    let _ = timeout(CLOSE_TIME, send_and_drain).await;
 }
 
-fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
+fn check(shared: &Shared, their_hello: &Hello, host: HostId) -> Result<(), Ended> {
     let Hello {
         identity,
         protocol_min: min,
@@ -451,7 +451,7 @@ fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
         build: _,
         channel,
         instance: _,
-    } = theirs;
+    } = their_hello;
     if identity.cluster != shared.identity.cluster {
         let cluster = identity.cluster;
         return Err(Ended::OtherCluster { cluster });
@@ -592,10 +592,11 @@ async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + 
 }
 
 /// Returns when the transport stops, the peer is no longer a member, or the log has an incarnation
-/// of the peer that differs from `shown`.
-async fn until_unwanted(shared: &Shared, host: HostId, shown: Option<Incarnation>) -> Ended {
+/// of the peer that differs from `presented`.
+async fn until_unwanted(shared: &Shared, host: HostId, presented: Option<Incarnation>) -> Ended {
     let mut peers = shared.peers.clone();
-    let is_another = |peers: &Peers| shown.is_some_and(|shown| is_another(peers, host, shown));
+    let is_another =
+        |peers: &Peers| presented.is_some_and(|presented| is_another(peers, host, presented));
     tokio::select! {
         () = shared.stopped() => return Ended::Stopped,
         // An error means that the transport has ended, and the connection with it.

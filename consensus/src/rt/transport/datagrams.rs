@@ -138,7 +138,11 @@ impl PeerSender {
 }
 
 /// Passes on the datagrams of members until the transport stops.
-pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, taker: Arc<dyn TakeDatagrams>) {
+pub(super) async fn receive(
+    shared: Arc<Shared>,
+    socket: UdpSocket,
+    handler: Arc<dyn TakeDatagrams>,
+) {
     let socket = match tokio::net::UdpSocket::from_std(socket) {
         Ok(socket) => socket,
         Err(error) => return tracing::warn!(%error, "cannot receive datagrams of other hosts"),
@@ -153,7 +157,7 @@ pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, taker: Arc<d
             Ok(length) => drop(decrypt_and_deliver(
                 &shared,
                 buffer.get_mut(..length).unwrap_or_default(),
-                &*taker,
+                &*handler,
             )),
             Err(error) => {
                 // This is an ICMP error about an earlier datagram: no service listens on that port.
@@ -167,7 +171,7 @@ pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, taker: Arc<d
 fn decrypt_and_deliver(
     shared: &Shared,
     datagram: &mut [u8],
-    taker: &dyn TakeDatagrams,
+    handler: &dyn TakeDatagrams,
 ) -> Option<()> {
     let (sender, rest) = datagram.split_first_chunk_mut::<8>()?;
     let (number, sealed) = rest.split_first_chunk_mut::<8>()?;
@@ -176,6 +180,6 @@ fn decrypt_and_deliver(
     let payload = link
         .datagram_keys()?
         .open(u64::from_le_bytes(*number), sealed)?;
-    taker.take(sender, payload);
+    handler.take(sender, payload);
     Some(())
 }

@@ -90,38 +90,38 @@ impl Dialler<'_> {
     async fn dial(&mut self) -> bool {
         let addresses = self.shared.addresses_of(self.peer);
         let first = self.first;
-        let mut answered = None;
+        let mut connected_index = None;
         let connecting = async {
             let (index, stream) = connect_to_any(&addresses, first).await?;
-            answered = Some(index);
+            connected_index = Some(index);
             Ok(stream)
         };
         let opened = connection::open(self.shared, self.peer, connecting).await;
         // An address that accepts connections and then fails must not keep the others from being
         // tried.
-        self.first = answered.map_or(0, |index| index + 1);
+        self.first = connected_index.map_or(0, |index| index + 1);
         let Some(opened) = opened else { return false };
-        if answered == Some(0) {
+        if connected_index == Some(0) {
             self.serve_configured(opened).await;
             return true;
         }
         self.first = 0;
         let mut detour = pin!(opened.serve(self.shared, true));
-        let (back, detour) = {
+        let (reopened, detour) = {
             let mut reopening = pin!(self.reopen_configured());
             tokio::select! {
-                back = &mut reopening => (Ok(back), Some(detour)),
+                reopened = &mut reopening => (Ok(reopened), Some(detour)),
                 () = &mut detour => (timeout(HANDOVER_TIME, reopening).await, None),
             }
         };
-        let Ok(back) = back else { return true };
+        let Ok(reopened) = reopened else { return true };
         tracing::info!(peer = %self.peer, "the configured address works again");
         let closing = async {
             if let Some(detour) = detour {
                 detour.await;
             }
         };
-        tokio::join!(self.serve_configured(back), closing);
+        tokio::join!(self.serve_configured(reopened), closing);
         true
     }
 
@@ -156,7 +156,7 @@ impl Dialler<'_> {
 /// Returns the first connection that succeeds, and the index of its address. Only this connection
 /// is greeted, because each greeting replaces the connection before it.
 async fn connect_to_any(addresses: &[SocketAddr], first: usize) -> io::Result<(usize, TcpStream)> {
-    let mut tries = JoinSet::new();
+    let mut attempts = JoinSet::new();
     let in_turn = addresses
         .iter()
         .copied()
@@ -165,7 +165,7 @@ async fn connect_to_any(addresses: &[SocketAddr], first: usize) -> io::Result<(u
         .skip(first)
         .take(addresses.len());
     for (turn, (index, address)) in (0..).zip(in_turn) {
-        tries.spawn(async move {
+        attempts.spawn(async move {
             sleep(HEAD_START * turn).await;
             TcpStream::connect(address)
                 .await
@@ -173,8 +173,8 @@ async fn connect_to_any(addresses: &[SocketAddr], first: usize) -> io::Result<(u
         });
     }
     let mut failure = io::ErrorKind::AddrNotAvailable.into();
-    while let Some(tried) = tries.join_next().await {
-        match tried? {
+    while let Some(attempt) = attempts.join_next().await {
+        match attempt? {
             Ok(connected) => return Ok(connected),
             Err(error) => failure = error,
         }

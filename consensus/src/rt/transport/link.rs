@@ -100,8 +100,8 @@ impl Link {
                 }
                 let mut taken = Vec::new();
                 // Commands and pings are few and do not wait behind a long transfer.
-                let left = queues.other.take_into(&mut taken, max_bytes);
-                queues.raft.take_into(&mut taken, left);
+                let bytes_left = queues.other.take_into(&mut taken, max_bytes);
+                queues.raft.take_into(&mut taken, bytes_left);
                 if !taken.is_empty() {
                     return Some(taken);
                 }
@@ -159,14 +159,14 @@ impl Queue {
     /// Moves messages into `taken` until they use up `max_bytes`, which the last one may exceed.
     /// Returns how much of `max_bytes` is left.
     fn take_into(&mut self, taken: &mut Vec<PeerMessage>, max_bytes: usize) -> usize {
-        let mut left = max_bytes;
-        while left > 0
+        let mut bytes_left = max_bytes;
+        while bytes_left > 0
             && let Some(message) = self.pop()
         {
-            left = left.saturating_sub(size(&message));
+            bytes_left = bytes_left.saturating_sub(size(&message));
             taken.push(message);
         }
-        left
+        bytes_left
     }
 
     fn has_room(&self, size: usize) -> bool {

@@ -141,7 +141,7 @@ impl Paths {
         self.listening
             .borrow()
             .iter()
-            .any(|other_address| other_address.ip() == address.to_canonical())
+            .any(|own_address| own_address.ip() == address.to_canonical())
     }
 
     /// The further addresses of `host` that no other host has, in the address families (IPv4, IPv6)
@@ -156,14 +156,14 @@ impl Paths {
             let others = further
                 .iter()
                 .filter(|(other, _)| **other != host)
-                .flat_map(|(_, all)| all);
+                .flat_map(|(_, addresses)| addresses);
             let mut taken = others
                 .chain(&own_addresses)
                 .chain(peers.values().map(|peer| &peer.address));
             (is_routable(address.ip()) || address.ip().is_loopback() && configured.is_loopback())
                 && own_addresses
                     .iter()
-                    .any(|other_address| other_address.is_ipv4() == address.is_ipv4())
+                    .any(|own_address| own_address.is_ipv4() == address.is_ipv4())
                 && !taken.any(|other| other.ip() == address.ip())
         };
         further

@@ -93,24 +93,24 @@ pub(super) async fn joiner(
     answer(&mut stream, handler.join(request)).await
 }
 
-/// Serves another cluster, whose handshake must end within `left`. A cluster that is not paired yet
-/// keeps its slot for unauthenticated connections.
+/// Serves another cluster, whose handshake must end within `time_left`. A cluster that is not
+/// paired yet keeps its slot for unauthenticated connections.
 pub(super) async fn other_cluster(
     shared: &Shared,
     start: StartHandshake<TcpStream>,
     slot: Slot,
-    left: Duration,
+    time_left: Duration,
 ) -> Ended {
     let Some(handler) = &shared.services.pairings else {
         return Ended::Channel;
     };
     let serving = async {
-        let accepted = timeout(left, pairing::accept(&**handler, start))
+        let accepted = timeout(time_left, pairing::accept(&**handler, start))
             .await
             .map_err(|_| Ended::Mute)?;
-        let (visitor, stream) = accepted.map_err(Ended::Handshake)?;
-        let _slot = (!handler.is_paired(visitor)).then_some(slot);
-        Arc::clone(handler).serve(visitor, stream).await;
+        let (client, stream) = accepted.map_err(Ended::Handshake)?;
+        let _slot = (!handler.is_paired(client)).then_some(slot);
+        Arc::clone(handler).serve(client, stream).await;
         Ok(Ended::Served)
     };
     tokio::select! {

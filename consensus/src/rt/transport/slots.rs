@@ -78,11 +78,11 @@ impl Slots {
         // The map is consistent between any two statements, so a panic elsewhere does not affect
         // it.
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
-        let held = sources.get(&source).copied().unwrap_or_default();
-        if held >= MAX_OF_SOURCE {
+        let count = sources.get(&source).copied().unwrap_or_default();
+        if count >= MAX_OF_SOURCE {
             return None;
         }
-        sources.insert(source, held + 1);
+        sources.insert(source, count + 1);
         Some(Counted {
             source,
             sources: Arc::clone(&self.sources),
@@ -93,10 +93,10 @@ impl Slots {
 impl Drop for Counted {
     fn drop(&mut self) {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
-        let held = sources.get(&self.source).copied().unwrap_or_default();
-        match held.saturating_sub(1) {
+        let count = sources.get(&self.source).copied().unwrap_or_default();
+        match count.saturating_sub(1) {
             0 => drop(sources.remove(&self.source)),
-            left => drop(sources.insert(self.source, left)),
+            remaining => drop(sources.insert(self.source, remaining)),
         }
     }
 }
@@ -127,10 +127,10 @@ mod tests {
             ("192.0.2.1", "::ffff:192.0.2.1", "192.0.2.2"),
             ("2001:db8::1", "2001:db8::ffff:1", "2001:db8:0:1::1"),
         ] {
-            let mut held: Vec<_> = (0..MAX_OF_SOURCE).map(|_| take(one).unwrap()).collect();
+            let mut taken: Vec<_> = (0..MAX_OF_SOURCE).map(|_| take(one).unwrap()).collect();
             assert!(take(same).is_none());
             assert!(take(other).is_some());
-            held.pop();
+            taken.pop();
             assert!(take(same).is_some());
         }
         assert!(slots.sources.lock().unwrap().is_empty());
@@ -140,10 +140,10 @@ mod tests {
     fn non_members_cannot_take_the_members_slots() {
         let slots = Slots::new();
         let all = (0..u8::MAX).map(|last| IpAddr::from([198, 51, 100, last]));
-        let held: Vec<_> = all
+        let taken: Vec<_> = all
             .filter_map(|source| slots.take(source, Origin::Elsewhere))
             .collect();
-        assert_eq!(held.len(), MAX_NON_MEMBERS);
+        assert_eq!(taken.len(), MAX_NON_MEMBERS);
         let member = address("192.0.2.1");
         assert!(slots.take(member, Origin::Elsewhere).is_none());
         let members: Vec<_> = (0..=MAX_MEMBERS)

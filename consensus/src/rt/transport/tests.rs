@@ -80,13 +80,13 @@ async fn a_returning_host_is_connected_again() {
         Delivery::Lost
     );
     let listener = TcpListener::bind(address).unwrap();
-    let mut again = Node::start_on(
+    let mut restarted = Node::start_on(
         listener,
         host(1),
         [(host(2), two.transport.address())],
         authority.tls(1),
     );
-    again.connected_to(host(2)).await;
+    restarted.connected_to(host(2)).await;
     two.connected_to(host(1)).await;
 }
 
@@ -197,16 +197,16 @@ impl JoinHandler for Gone {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_host_is_informed_in_both_directions() {
-    for (member, gone) in [(1, 2), (2, 1)] {
+    for (member, removed) in [(1, 2), (2, 1)] {
         let authority = Authority::new();
         let handler = Services {
-            join_handler: Some(Arc::new(Gone(host(gone)))),
+            join_handler: Some(Arc::new(Gone(host(removed)))),
             ..Services::default()
         };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let one = Node::start_serving(listener, host(member), [], authority.tls(member), handler);
         let address = one.transport.address();
-        let mut two = Node::start(gone, [(member, address)], authority.tls(gone));
+        let mut two = Node::start(removed, [(member, address)], authority.tls(removed));
         let event = two.event().await;
         assert_eq!(
             (event.from, event.input),
@@ -224,7 +224,7 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
         let newer = member.max(recreated);
         let mut older = Node::start(older, [(newer, nowhere())], authority.tls(older));
         let address = older.transport.address();
-        let known = |peer, address| {
+        let peers_with = |peer, address| {
             let incarnation = (peer == recreated).then_some(Incarnation::new(7));
             BTreeMap::from([(
                 host(peer),
@@ -234,13 +234,16 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
                 },
             )])
         };
-        older.transport.sender().set_peers(known(newer, nowhere()));
+        older
+            .transport
+            .sender()
+            .set_peers(peers_with(newer, nowhere()));
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let mut newer_node = Node::start_on(listener, host(newer), [], authority.tls(newer));
         newer_node
             .transport
             .sender()
-            .set_peers(known(member.min(recreated), address));
+            .set_peers(peers_with(member.min(recreated), address));
         let (member_node, recreated_node) = if member < recreated {
             (older, &mut newer_node)
         } else {
@@ -267,15 +270,15 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
 async fn a_host_with_an_old_incarnation_is_disconnected() {
     let authority = Authority::new();
     let (mut one, two) = pair(&authority).await;
-    let known = |number| {
+    let peers_in_incarnation = |number| {
         let peer = Peer {
             address: two.transport.address(),
             incarnation: Some(Incarnation::new(number)),
         };
         BTreeMap::from([(host(2), peer)])
     };
-    one.transport.sender().set_peers(known(1));
-    one.transport.sender().set_peers(known(7));
+    one.transport.sender().set_peers(peers_in_incarnation(1));
+    one.transport.sender().set_peers(peers_in_incarnation(7));
     let event = one.event().await;
     assert_eq!(
         (event.from, event.input),
@@ -309,8 +312,8 @@ async fn certificates_that_name_no_host_or_two_are_refused() {
     let names = [host_uri(CLUSTER, host(2)), host_uri(CLUSTER, host(3))];
     for names in [&names[..0], &names[..]] {
         let tls = authority.tls_named(names);
-        let found = TlsSetup::new(&tls, CLUSTER, host(2)).map(drop);
-        assert!(matches!(found, Err(TlsSetupError::OwnCertificate { .. })));
+        let result = TlsSetup::new(&tls, CLUSTER, host(2)).map(drop);
+        assert!(matches!(result, Err(TlsSetupError::OwnCertificate { .. })));
         let one = Node::start(1, [(2, nowhere())], authority.tls(1));
         refused_with(careless_client(Some(&tls)), hello(2), one).await;
     }
@@ -386,10 +389,10 @@ async fn silent_strangers_keep_no_member_out() {
     drop(greeted(&authority, 2, &mut one).await);
 }
 
-async fn connect_from(last: u8, to: &Node) -> TcpStream {
+async fn connect_from(last_octet: u8, to: &Node) -> TcpStream {
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket
-        .bind((Ipv4Addr::new(127, 0, 0, last), 0).into())
+        .bind((Ipv4Addr::new(127, 0, 0, last_octet), 0).into())
         .unwrap();
     socket.connect(to.transport.address()).await.unwrap()
 }
@@ -496,7 +499,8 @@ async fn recorded_bytes_cannot_be_replayed() {
     let far = TcpStream::connect(one.transport.address()).await.unwrap();
     let (mut near_read, mut near_write) = near.into_split();
     let (mut far_read, mut far_write) = far.into_split();
-    let back = tokio::spawn(async move { tokio::io::copy(&mut far_read, &mut near_write).await });
+    let reply_relay =
+        tokio::spawn(async move { tokio::io::copy(&mut far_read, &mut near_write).await });
     let mut recorded = Vec::new();
     let mut one = one;
     while !one.transport.sender().connected().contains(&host(2)) {
@@ -513,7 +517,7 @@ async fn recorded_bytes_cannot_be_replayed() {
         one.event().await.input,
         PeerInput::Connected { .. }
     ));
-    back.abort();
+    reply_relay.abort();
     drop((near_read, far_write, two));
     assert_eq!(one.event().await.input, PeerInput::Disconnected);
     let mut replay = TcpStream::connect(one.transport.address()).await.unwrap();

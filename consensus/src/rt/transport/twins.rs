@@ -20,9 +20,9 @@ const MAX_WATCHED: usize = 3;
 
 /// Returns evidence that the process that greets as `host` is a copy, if there is any. None of that
 /// process's messages is read before this returns.
-pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Option<TwinSign> {
+pub(super) async fn sign(shared: &Shared, host: HostId, presented: Instance) -> Option<TwinSign> {
     let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
-    if let (Some(known), Some(moved_to)) = (known, shown.moved_to)
+    if let (Some(known), Some(moved_to)) = (known, presented.moved_to)
         && known != moved_to
         && !shared.services.paths.is_named(host, moved_to)
     {
@@ -32,7 +32,7 @@ pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Opti
         let link = shared.lock_links().get(&host).cloned()?;
         // After a restart, the last frames of the old process may still arrive. Only a twin keeps
         // sending, so the check runs twice.
-        if link.remote.run != shown.run && is_sending(&link).await && is_sending(&link).await {
+        if link.remote.run != presented.run && is_sending(&link).await && is_sending(&link).await {
             return Some(TwinSign::ConnectedFrom(link.remote.address));
         }
         if !link.is_closed() {

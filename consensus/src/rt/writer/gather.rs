@@ -94,8 +94,8 @@ impl Gathered {
         if log_format::planted::is_on("overridden_entries_kept") {
             return;
         }
-        let kept = self.entries.partition_point(|entry| entry.index < from);
-        self.entries.truncate(kept);
+        let kept_count = self.entries.partition_point(|entry| entry.index < from);
+        self.entries.truncate(kept_count);
     }
 
     /// Approximate size of the entries in the log.
@@ -136,9 +136,9 @@ impl Gathered {
         } else {
             Durability::Later
         };
-        let most = (wal.max_batch() / 2).min(GATHER_BYTES);
-        let (head, last) = last_batch(&self.entries, most);
-        for entries in batches(head, most) {
+        let max_bytes = (wal.max_batch() / 2).min(GATHER_BYTES);
+        let (head, last) = last_batch(&self.entries, max_bytes);
+        for entries in batches(head, max_bytes) {
             // Only the last batch has the new commit index, so that the log never claims more
             // entries than it holds.
             let commit = wal.durable_hard_state().commit;
@@ -206,25 +206,26 @@ fn append<D: Disk>(wal: &mut Wal<D>, batch: &Batch<'_>) -> Result<(), WriterErro
 }
 
 /// Splits off the entries of the last batch.
-fn last_batch(entries: &[LogEntry], most: usize) -> (&[LogEntry], &[LogEntry]) {
-    let last = batches(entries, most).last().map_or(0, <[_]>::len);
+fn last_batch(entries: &[LogEntry], max_bytes: usize) -> (&[LogEntry], &[LogEntry]) {
+    let last = batches(entries, max_bytes).last().map_or(0, <[_]>::len);
     entries
         .split_at_checked(entries.len().saturating_sub(last))
         .unwrap_or((&[], entries))
 }
 
-/// The entries in groups of about `most` bytes, with at least one entry each.
-fn batches(entries: &[LogEntry], most: usize) -> impl Iterator<Item = &[LogEntry]> {
+/// The entries in groups of about `max_bytes`, with at least one entry each.
+fn batches(entries: &[LogEntry], max_bytes: usize) -> impl Iterator<Item = &[LogEntry]> {
     let mut rest = entries;
     std::iter::from_fn(move || {
         let mut bytes = 0_usize;
-        let over = rest.iter().position(|entry| {
+        let first_excess = rest.iter().position(|entry| {
             bytes = bytes.saturating_add(cost(entry));
-            most < bytes
+            max_bytes < bytes
         });
-        let (run, left) = rest.split_at_checked(over.unwrap_or(rest.len()).max(1))?;
-        rest = left;
-        Some(run)
+        let (batch, remaining) =
+            rest.split_at_checked(first_excess.unwrap_or(rest.len()).max(1))?;
+        rest = remaining;
+        Some(batch)
     })
 }
 

@@ -76,12 +76,12 @@ fn a_snapshot_resets_the_log_after_all_earlier_requests() {
         hard_state: at_commit(9),
         ..request(2, &[])
     };
-    let behind = PersistRequest {
+    let after_reset = PersistRequest {
         hard_state: at_commit(10),
         ..request(3, &[(10, 3)])
     };
     let outcome = run
-        .all([request(1, &[(1, 1), (2, 1)]), reset, behind])
+        .all([request(1, &[(1, 1), (2, 1)]), reset, after_reset])
         .unwrap();
     assert_eq!((outcome.persisted, outcome.sent), (3, vec![1, 2, 3]));
     let (wal, recovered) = run.open();
@@ -94,9 +94,9 @@ fn a_snapshot_resets_the_log_after_all_earlier_requests() {
 fn a_failed_sync_releases_no_message() {
     let run = Run::new();
     run.fail(Operation::SyncData);
-    let (outcome, ended) = run.run([request(1, &[(1, 1)])]);
+    let (outcome, result) = run.run([request(1, &[(1, 1)])]);
     assert!(matches!(
-        ended,
+        result,
         Err(WriterError::Append {
             source: AppendError::Disk { .. },
             ..
@@ -170,8 +170,8 @@ fn the_number_rises_before_the_messages_leave() {
     let disk = Arc::new(MemoryDisk::new());
     let (requests, waiting) = sync_channel(MAX_REQUESTS);
     let durable = Arc::new(Durable::default());
-    let seen = Arc::clone(&durable);
-    let output = move |_, _| assert_eq!(seen.number.load(Ordering::Acquire), 7);
+    let durable_view = Arc::clone(&durable);
+    let output = move |_, _| assert_eq!(durable_view.number.load(Ordering::Acquire), 7);
     let writing = Writing::new(
         create(&disk),
         waiting,
@@ -220,8 +220,8 @@ impl Run {
         &self,
         requests: impl IntoIterator<Item = PersistRequest>,
     ) -> Result<Outcome, WriterError> {
-        let (outcome, ended) = self.run(requests);
-        ended.map(|()| outcome)
+        let (outcome, result) = self.run(requests);
+        result.map(|()| outcome)
     }
 
     /// Runs a writer with requests that are all queued when it starts.
@@ -229,21 +229,21 @@ impl Run {
         &self,
         requests: impl IntoIterator<Item = PersistRequest>,
     ) -> (Outcome, Result<(), WriterError>) {
-        let (waiting, queue) = sync_channel(MAX_REQUESTS);
+        let (queue_sender, queue) = sync_channel(MAX_REQUESTS);
         let (sent, messages) = channel();
         let mut writing = self.writing_to(sent);
         writing.requests = queue;
         let durable = Arc::clone(&writing.durable);
         for request in requests {
-            waiting.send(request).unwrap();
+            queue_sender.send(request).unwrap();
         }
-        drop(waiting);
-        let ended = writing.run();
+        drop(queue_sender);
+        let result = writing.run();
         let outcome = Outcome {
             persisted: durable.number.load(Ordering::Acquire),
             sent: messages.into_iter().collect(),
         };
-        (outcome, ended)
+        (outcome, result)
     }
 
     fn writing(&self) -> BoxedWriting {

@@ -108,14 +108,15 @@ impl MemoryDisk {
         let state = self.state();
         let is_bad = |defect: &&Defect| **defect != Defect::Unreadable { times: 0 };
         let names = state.names.iter();
-        let of = names.filter_map(|(path, inode)| Some((path, state.defects.of.get(inode)?)));
-        let all = of.flat_map(|(path, sectors)| {
+        let defective_files =
+            names.filter_map(|(path, inode)| Some((path, state.defects.of.get(inode)?)));
+        let defects = defective_files.flat_map(|(path, sectors)| {
             sectors
                 .values()
                 .filter(is_bad)
                 .map(|bad| (path.clone(), *bad))
         });
-        all.collect()
+        defects.collect()
     }
 
     /// Makes unreadable sectors readable again; flipped and lost ones stay damaged.
@@ -126,15 +127,15 @@ impl MemoryDisk {
         }
     }
 
-    /// Runs `look` without bad sectors and injected errors, to inspect the disk from outside.
-    pub fn without_defects<T>(&self, look: impl FnOnce() -> T) -> T {
-        let hide = |state: &mut State, faults| {
+    /// Runs `inspect` without bad sectors and injected errors, to examine the disk from outside.
+    pub fn without_defects<T>(&self, inspect: impl FnOnce() -> T) -> T {
+        let toggle_defects = |state: &mut State, faults| {
             state.defects.are_hidden = !state.defects.are_hidden;
             std::mem::replace(&mut state.faults, faults)
         };
-        let faults = hide(&mut self.state(), Vec::new());
-        let seen = look();
-        hide(&mut self.state(), faults);
-        seen
+        let faults = toggle_defects(&mut self.state(), Vec::new());
+        let result = inspect();
+        toggle_defects(&mut self.state(), faults);
+        result
     }
 }

@@ -13,9 +13,9 @@ const BATCH_2: u64 = 2 * BLOCK_BYTES;
 
 #[test]
 fn damage_before_a_later_batch_is_corrupt() {
-    for place in [BATCH_1 + 20, BATCH_1 + 100] {
+    for offset in [BATCH_1 + 20, BATCH_1 + 100] {
         let disk = two_batches();
-        disk.flip_bit(Path::new(FILE), place * 8);
+        disk.flip_bit(Path::new(FILE), offset * 8);
         let damage = corrupt(&disk);
         let batch = BatchNumber::new(2);
         assert_eq!(
@@ -462,10 +462,10 @@ fn the_entries_of_one_batch_encode_to_the_same_bytes_again() {
     let bytes = disk.contents(Path::new(FILE)).unwrap();
     let (wal, _) = open(&disk).unwrap();
     let entries = read(&wal, 2, 3);
-    let mut again = Vec::new();
-    let mut header = batch::encode(&mut again, &batch_in_term(1, &entries));
-    batch::seal(&mut again, &mut header, 2, BatchNumber::new(2));
-    assert!(bytes[2 * BLOCK..2 * BLOCK + again.len()] == again);
+    let mut encoded = Vec::new();
+    let mut header = batch::encode(&mut encoded, &batch_in_term(1, &entries));
+    batch::seal(&mut encoded, &mut header, 2, BatchNumber::new(2));
+    assert!(bytes[2 * BLOCK..2 * BLOCK + encoded.len()] == encoded);
 }
 
 #[test]

@@ -69,16 +69,16 @@ fn the_reserve_grows_with_the_files_if_there_is_room() {
     let disk = Arc::new(MemoryDisk::with_capacity(50 * MIB));
     let mut wal = growing(&disk);
     let reserve = Reserve::new(Arc::clone(&disk), Path::new(DATA), LIMITS);
-    let kept = || {
+    let reserve_mebibytes = || {
         assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);
         mebibytes(&disk, Path::new("/data/reserve"))
     };
-    assert_eq!(kept(), 9);
+    assert_eq!(reserve_mebibytes(), 9);
     append_large(&mut wal, 1..=3);
     assert_eq!(sizes(&disk), [8, 8, 16]);
-    assert_eq!(kept(), 9);
+    assert_eq!(reserve_mebibytes(), 9);
     disk.set_capacity(60 * MIB);
-    assert_eq!(kept(), 16);
+    assert_eq!(reserve_mebibytes(), 16);
 }
 
 fn growing(disk: &Arc<MemoryDisk>) -> Wal<MemoryDisk> {

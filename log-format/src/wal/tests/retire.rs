@@ -90,14 +90,14 @@ fn files_with_uncommitted_entries_or_the_only_hard_state_stay() {
 #[test]
 fn a_retired_file_is_zeroed_completely_once_it_has_no_reader() {
     let (disk, mut wal) = long_log();
-    let held = wal.index_mut().oldest().unwrap();
+    let open_file = wal.index_mut().oldest().unwrap();
     wal.retire(LogIndex::new(7)).unwrap();
     while wal.prepare_spare().unwrap() == SpareProgress::Working {}
     // The file that a reader has open could not be zeroed, and there are enough spares without it.
     let mut block = [0; 80];
-    held.read_at(BLOCK_BYTES, &mut block).unwrap();
+    open_file.read_at(BLOCK_BYTES, &mut block).unwrap();
     assert!(block.starts_with(b"WBAT"));
-    drop(held);
+    drop(open_file);
     let names = disk.list(Path::new("/data/wal")).unwrap();
     let spares: Vec<_> = names
         .iter()
@@ -143,8 +143,8 @@ fn entries_that_were_replaced_across_files_do_not_come_back_when_files_are_retir
         ..batch(&[replaced(2)])
     })
     .unwrap();
-    let more: Vec<_> = (3..=7).map(replaced).collect();
-    for entry in more.chunks(1) {
+    let later_entries: Vec<_> = (3..=7).map(replaced).collect();
+    for entry in later_entries.chunks(1) {
         wal.append(&Batch {
             hard_state: hard_state(3, entry[0].index.get()),
             ..batch(entry)
@@ -155,16 +155,16 @@ fn entries_that_were_replaced_across_files_do_not_come_back_when_files_are_retir
     at_every_change(
         &disk,
         |wal| wal.retire(LogIndex::new(100)).is_ok(),
-        |disk, is_done, place| {
-            let (wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{place}: {error}"));
+        |disk, is_done, case| {
+            let (wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{case}: {error}"));
             let base = recovered.base;
             assert!(
                 base.index.get() < 8 && (!is_done || base.index.get() > 1),
-                "{place}: {base}"
+                "{case}: {base}"
             );
-            assert_eq!(wal.reader().term(base.index), Some(base.term), "{place}");
+            assert_eq!(wal.reader().term(base.index), Some(base.term), "{case}");
             if base.index.get() > 1 {
-                assert_eq!(base.term, Term::new(3), "{place}");
+                assert_eq!(base.term, Term::new(3), "{case}");
             }
             let first = base.index.get() + 1;
             let expected: Vec<_> = (first..=7)
@@ -176,8 +176,8 @@ fn entries_that_were_replaced_across_files_do_not_come_back_when_files_are_retir
                     }
                 })
                 .collect();
-            assert_eq!(read(&wal, first, 8), expected, "{place}");
-            assert_eq!(recovered.last, position(7, 3), "{place}");
+            assert_eq!(read(&wal, first, 8), expected, "{case}");
+            assert_eq!(recovered.last, position(7, 3), "{case}");
         },
     );
 }
@@ -189,18 +189,18 @@ fn a_power_cut_while_files_are_retired_leaves_a_log_without_gaps() {
     at_every_change(
         &disk,
         |wal| wal.retire(LogIndex::new(10)).is_ok() && spares(wal),
-        |disk, is_done, place| {
-            let (wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{place}: {error}"));
+        |disk, is_done, case| {
+            let (wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{case}: {error}"));
             let base = recovered.base.index.get();
-            assert!([0, 3, 6, 9].contains(&base), "{place}: base {base}");
-            assert!(!is_done || base == 9, "{place}");
+            assert!([0, 3, 6, 9].contains(&base), "{case}: base {base}");
+            assert!(!is_done || base == 9, "{case}");
             assert_eq!(
                 (recovered.last, recovered.hard_state),
                 (position(10, 2), hard_state(2, 9)),
-                "{place}"
+                "{case}"
             );
             let expected: Vec<_> = (base + 1..=10).map(long_entry).collect();
-            assert_eq!(read(&wal, base + 1, 11), expected, "{place}");
+            assert_eq!(read(&wal, base + 1, 11), expected, "{case}");
         },
     );
 }
@@ -340,20 +340,20 @@ fn a_power_cut_while_the_log_restarts_leaves_the_old_or_the_new_one() {
         wal.reset(position(50, 3), &others(), hard_state(4, 50))
             .is_ok()
     };
-    let mut found = [0, 0];
-    at_every_change(&disk, reset, |disk, is_done, place| {
-        let (mut wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{place}: {error}"));
+    let mut old_and_new_counts = [0, 0];
+    at_every_change(&disk, reset, |disk, is_done, case| {
+        let (mut wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{case}: {error}"));
         let is_new = recovered.last == position(50, 3);
-        found[usize::from(is_new)] += 1;
-        assert!(is_new || !is_done, "{place}");
+        old_and_new_counts[usize::from(is_new)] += 1;
+        assert!(is_new || !is_done, "{case}");
         if is_new {
             assert_eq!(
                 (recovered.base, recovered.hard_state),
                 (position(50, 3), hard_state(4, 50)),
-                "{place}"
+                "{case}"
             );
-            assert_eq!(recovered.conf_state, others(), "{place}");
-            assert_eq!(log_files(disk), ["0000000000000005.wal"], "{place}");
+            assert_eq!(recovered.conf_state, others(), "{case}");
+            assert_eq!(log_files(disk), ["0000000000000005.wal"], "{case}");
             let entries = [entry(51, 4, 100)];
             wal.append(&Batch {
                 entries: &entries,
@@ -365,24 +365,27 @@ fn a_power_cut_while_the_log_restarts_leaves_the_old_or_the_new_one() {
             assert_eq!(
                 (recovered.base, recovered.last),
                 (position(0, 0), position(10, 2)),
-                "{place}"
+                "{case}"
             );
             assert_eq!(
                 (recovered.hard_state, recovered.conf_state),
                 (hard_state(2, 9), members()),
-                "{place}"
+                "{case}"
             );
             assert_eq!(
                 read(&wal, 1, 11),
                 (1..=10).map(long_entry).collect::<Vec<_>>(),
-                "{place}"
+                "{case}"
             );
             append_committed(&mut wal, 11, 10);
         }
         drop(wal);
-        open(disk).unwrap_or_else(|error| panic!("{place}, once more: {error}"));
+        open(disk).unwrap_or_else(|error| panic!("{case}, once more: {error}"));
     });
-    assert!(found.iter().all(|count| *count > 0), "{found:?}");
+    assert!(
+        old_and_new_counts.iter().all(|count| *count > 0),
+        "{old_and_new_counts:?}"
+    );
 }
 
 #[test]

@@ -233,7 +233,7 @@ fn requests() -> Vec<(&'static str, Event)> {
         token_name: Some("backup".to_owned()),
         request,
     };
-    let with = |kind| ChangeRequested {
+    let requested_with = |kind| ChangeRequested {
         by: by(),
         credential: Credential {
             kind,
@@ -241,9 +241,12 @@ fn requests() -> Vec<(&'static str, Event)> {
             address: address(),
         },
     };
-    let requested = Some(with(CredentialKind::ApiToken));
+    let requested = Some(requested_with(CredentialKind::ApiToken));
     vec![
-        ("-user-session", with(CredentialKind::UserSession).into()),
+        (
+            "-user-session",
+            requested_with(CredentialKind::UserSession).into(),
+        ),
         ("", caller.clone().into()),
         (
             "",

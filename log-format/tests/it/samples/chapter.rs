@@ -27,9 +27,12 @@ pub(crate) fn entries(first: u64) -> Vec<LogEntry> {
         (EntryKind::Normal, Vec::new()),
         (EntryKind::ConfChange, vec![8, 1]),
     ];
-    let mut none = envelope();
-    none.events.clear();
-    contents.push((EntryKind::Normal, none.encode().expect("an envelope")));
+    let mut without_events = envelope();
+    without_events.events.clear();
+    contents.push((
+        EntryKind::Normal,
+        without_events.encode().expect("an envelope"),
+    ));
     contents.push((EntryKind::ConfChangeV2, Vec::new()));
     let all: Vec<Recorded> = events()
         .into_iter()
@@ -63,14 +66,14 @@ fn recorded(event: log_format::event::Event) -> Recorded {
 }
 
 /// The plan of the chapter behind another one, with the sample entries.
-pub(crate) fn plan(before: Option<&Seal>) -> ChapterPlan {
-    let first = before.map_or(1, |seal| seal.last.index.get() + 1);
+pub(crate) fn plan(previous: Option<&Seal>) -> ChapterPlan {
+    let first = previous.map_or(1, |seal| seal.last.index.get() + 1);
     ChapterPlan {
         cluster: ClusterId::new([0x77; 16]),
-        chapter: ChapterNumber::new(before.map_or(1, |seal| seal.chapter.get() + 1)),
+        chapter: ChapterNumber::new(previous.map_or(1, |seal| seal.chapter.get() + 1)),
         first: LogIndex::new(first),
         last: LogIndex::new(first - 1 + entries(first).len() as u64),
-        previous: before.map_or([0; 32], Seal::hash),
+        previous: previous.map_or([0; 32], Seal::hash),
         members: ConfState::new([1, 2, 3].map(HostId::new), [HostId::new(4)]),
     }
 }

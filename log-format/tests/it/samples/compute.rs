@@ -57,9 +57,9 @@ pub(super) fn events() -> Vec<(String, Event)> {
         super::returns::unchanged_update(),
     ]
     .concat();
-    let case = |place: usize, event: &Event| match events
+    let case = |index: usize, event: &Event| match events
         .iter()
-        .take(place)
+        .take(index)
         .filter(|earlier| earlier.kind() == event.kind())
         .count()
     {
@@ -69,7 +69,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
     events
         .iter()
         .enumerate()
-        .map(|(place, event)| (case(place, event), event.clone()))
+        .map(|(index, event)| (case(index, event), event.clone()))
         .collect()
 }
 

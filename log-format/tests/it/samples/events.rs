@@ -288,14 +288,14 @@ fn attacks() -> Vec<(String, Event)> {
         .zip(sanctions.into_iter().cycle());
     let mut events: Vec<(String, Event)> = variants
         .enumerate()
-        .map(|(at, (((attack, rule), evidence), sanction))| {
-            let case = if at == 0 {
+        .map(|(index, (((attack, rule), evidence), sanction))| {
+            let case = if index == 0 {
                 String::new()
             } else {
                 format!("-{}", attack.name().to_lowercase())
             };
             let observed = AttackObserved {
-                source: if at % 2 == 0 { v4(7) } else { v6(7) },
+                source: if index % 2 == 0 { v4(7) } else { v6(7) },
                 source_port: 5071,
                 victim: v4(18),
                 victim_port: 5060,
@@ -304,24 +304,28 @@ fn attacks() -> Vec<(String, Event)> {
                 evidence,
                 sanction,
                 user_agent: Text::new(b"friendly-scanner"),
-                known_user_agent: at % 2 == 0,
-                count: 10_u32.pow(at as u32),
-                scope: match at % 3 {
+                known_user_agent: index % 2 == 0,
+                count: 10_u32.pow(index as u32),
+                scope: match index % 3 {
                     0 => Scope::Address,
                     1 => Scope::AddressPort(5071),
                     _ => Scope::Prefix(64),
                 },
-                account: Text::new(if at == 0 {
+                account: Text::new(if index == 0 {
                     b""
                 } else {
                     b"1001@pbx.example.net"
                 }),
-                line: Text::new(if at == 0 {
+                line: Text::new(if index == 0 {
                     b""
                 } else {
                     b"REGISTER sip:203.0.113.18 SIP/2.0"
                 }),
-                country: if at == 0 { None } else { Country::read("PL") },
+                country: if index == 0 {
+                    None
+                } else {
+                    Country::read("PL")
+                },
             };
             (case, Event::Attack(AttackEvent::Observed(observed)))
         })
@@ -363,15 +367,15 @@ fn attacks() -> Vec<(String, Event)> {
 }
 
 fn notes() -> impl Iterator<Item = (String, Event)> {
-    let note = |(at, kind): (usize, NoteKind)| {
-        let case = if at == 0 {
+    let note = |(index, kind): (usize, NoteKind)| {
+        let case = if index == 0 {
             String::new()
         } else {
             format!("-{}", kind.name())
         };
         let noted = NoteObserved {
             kind,
-            source: if at % 2 == 0 { v4(7) } else { v6(7) },
+            source: if index % 2 == 0 { v4(7) } else { v6(7) },
             source_port: 5071,
             victim: v4(18),
             victim_port: 5060,

@@ -152,7 +152,7 @@ impl Probe {
     }
 
     /// Sends what is due, except the gateway's probes, which need the budget.
-    pub(super) fn tick(&mut self, host: HostId, now: Duration, acts: &mut Vec<AgentAction>) {
+    pub(super) fn tick(&mut self, host: HostId, now: Duration, actions: &mut Vec<AgentAction>) {
         if std::mem::replace(&mut self.last_tick, now) + FROZEN_AFTER <= now {
             self.awake_since = now;
         }
@@ -160,7 +160,7 @@ impl Probe {
             self.next_beacon = now + PROBE_INTERVAL;
             self.unlooped = self.unlooped.saturating_add(1);
             let frames = self.broadcasts(host, now).into_iter().chain([Frame::Loop]);
-            acts.extend(frames.map(|frame| AgentAction::Send(self.network.name.clone(), frame)));
+            actions.extend(frames.map(|frame| AgentAction::Send(self.network.name.clone(), frame)));
         }
         // A host that has lost the network receives no beacons, which says nothing about its peers.
         if !self.gateway.is_reached(now) && self.recent_answer(now).is_none() {
@@ -215,14 +215,14 @@ impl Probe {
         // miss, unicast and broadcast alternate: its MAC address may have changed, or a switch may
         // drop broadcasts.
         let is_unicast = missed.is_multiple_of(2);
-        let known = if is_unicast {
+        let unicast_mac = if is_unicast {
             gateway.answer.map(|(_, mac)| mac)
         } else {
             None
         };
         AgentAction::Send(
             self.network.name.clone(),
-            Frame::WhoHas(self.network.gateway, known),
+            Frame::WhoHas(self.network.gateway, unicast_mac),
         )
     }
 
@@ -325,7 +325,7 @@ impl Probe {
             true => is_filtered || (is_looping && (gateway.is_some() || has_waited)),
             false => has_waited && self.silent_since(now).is_some(),
         };
-        let is_heard = |(host, peer): (&HostId, &Peer)| {
+        let peer_status = |(host, peer): (&HostId, &Peer)| {
             let is_overdue = peer.heard_at.unwrap_or(peer.expected_since) + UNHEARD_AFTER <= now;
             (is_overdue || peer.heard_at.is_some()).then_some((*host, !is_overdue))
         };
@@ -333,7 +333,7 @@ impl Probe {
             gateway,
             filter: (is_filtered && is_connected).then_some(BridgeFilter::Other),
             peers: if gateway.is_some() {
-                self.peers.iter().filter_map(is_heard).collect()
+                self.peers.iter().filter_map(peer_status).collect()
             } else {
                 Vec::new()
             },

@@ -60,6 +60,7 @@ struct SipCheck {
     ended: Option<(Duration, usize)>,
 }
 
+// Checks of a server in doubt that has answered before repeat until it answers again.
 impl SipCheck {
     fn is_pursued(&self) -> bool {
         self.status == ServerStatus::InDoubt && self.has_answered
@@ -72,8 +73,8 @@ impl SipCheck {
         let Some((ended_at, number)) = self.ended else {
             return true;
         };
-        let is_hurried = number == 0 || !self.has_answered || self.is_pursued();
-        let pause = if is_hurried {
+        let uses_first_pauses = number == 0 || !self.has_answered || self.is_pursued();
+        let pause = if uses_first_pauses {
             FIRST_PAUSES.get(number).unwrap_or(&QUIET_PAUSE)
         } else {
             &QUIET_PAUSE
@@ -101,12 +102,12 @@ pub(super) struct SipChecks {
 
 impl SipChecks {
     pub(super) fn order(&mut self, targets: &[SipTarget]) {
-        let mut before = std::mem::take(&mut self.checks);
+        let mut old_checks = std::mem::take(&mut self.checks);
         for target in targets {
-            let known = before
+            let existing = old_checks
                 .remove(&target.server)
-                .filter(|known| known.target == *target);
-            let check = known.unwrap_or_else(|| SipCheck {
+                .filter(|existing| existing.target == *target);
+            let check = existing.unwrap_or_else(|| SipCheck {
                 target: target.clone(),
                 status: ServerStatus::Undisturbed,
                 has_answered: false,
@@ -122,22 +123,22 @@ impl SipChecks {
         &mut self,
         status_of: impl Fn(&SipTarget) -> ServerStatus,
         now: Duration,
-        acts: &mut Vec<AgentAction>,
+        actions: &mut Vec<AgentAction>,
     ) {
         for check in self.checks.values_mut() {
             check.status = status_of(&check.target);
             let Some(round) = check.round else { continue };
-            let is_well = check.status == ServerStatus::Healthy;
-            if check.is_pursued() || (is_well && now < round.began + ROUND_LASTS) {
+            let is_healthy = check.status == ServerStatus::Healthy;
+            if check.is_pursued() || (is_healthy && now < round.began + ROUND_LASTS) {
                 if round.asked_at + REPEAT_INTERVAL <= now {
                     check.round = Some(Round {
                         asked_at: now,
                         ..round
                     });
-                    acts.push(AgentAction::AskSip(check.target.clone()));
+                    actions.push(AgentAction::AskSip(check.target.clone()));
                 }
             } else {
-                check.has_answered &= !is_well;
+                check.has_answered &= !is_healthy;
                 check.end_round(now);
             }
         }

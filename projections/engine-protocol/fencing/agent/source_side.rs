@@ -50,25 +50,25 @@ pub(super) struct SourceSide {
 }
 
 impl SourceSide {
-    pub(super) fn is_replaced(&self, held: &LocalServer) -> bool {
+    pub(super) fn is_replaced(&self, local: &LocalServer) -> bool {
         self.servers
-            .get(&held.server)
-            .is_some_and(|server| held.gate.epoch < server.replaced_in)
+            .get(&local.server)
+            .is_some_and(|server| local.gate.epoch < server.replaced_in)
     }
 
     pub(super) fn tick(
         &mut self,
-        held: &[LocalServer],
+        local_servers: &[LocalServer],
         gateway_of: impl Fn(&str) -> Gateway,
         now: Duration,
-        acts: &mut Vec<AgentAction>,
+        actions: &mut Vec<AgentAction>,
     ) {
         // Time in which the agent was paused does not count as listening.
         let was_paused = std::mem::replace(&mut self.last_tick, now) + 2 * ASK_INTERVAL < now;
-        let before = std::mem::take(&mut self.servers);
+        let old_servers = std::mem::take(&mut self.servers);
         let mut has_opened = false;
-        for local in held {
-            let mut server = before.get(&local.server).copied().unwrap_or_default();
+        for local in local_servers {
+            let mut server = old_servers.get(&local.server).copied().unwrap_or_default();
             let gateway = gateway_of(&local.network);
             let is_open = local.gate.is_open(now);
             let may_open =
@@ -81,7 +81,7 @@ impl SourceSide {
             server.listening = quiet_since.map(|quiet_since| {
                 let unbroken = server
                     .listening
-                    .filter(|known| !was_paused && quiet_since <= known.since);
+                    .filter(|listening| !was_paused && quiet_since <= listening.since);
                 unbroken.unwrap_or(Listening {
                     since: now,
                     questions: 0,
@@ -91,7 +91,7 @@ impl SourceSide {
                 server.promised_since = None;
             }
             if server.has_listened(now) && gateway.is_fresh(now) {
-                acts.push(AgentAction::Renew(local.server, now));
+                actions.push(AgentAction::Renew(local.server, now));
                 has_opened = true;
             }
             self.servers.insert(local.server, server);
@@ -108,7 +108,11 @@ impl SourceSide {
     }
 
     /// Returns the next probe for the address of a server whose lease is about to reopen.
-    pub(super) fn ask(&mut self, held: &[LocalServer], now: Duration) -> Option<AgentAction> {
+    pub(super) fn ask(
+        &mut self,
+        local_servers: &[LocalServer],
+        now: Duration,
+    ) -> Option<AgentAction> {
         let rank = |local: &LocalServer| {
             let server = self.servers.get(&local.server)?;
             let questions = server.listening?.questions;
@@ -116,7 +120,7 @@ impl SourceSide {
             let is_due = questions < QUESTIONS && !is_claimed && server.has_waited_for_answer(now);
             is_due.then_some((Reverse(questions), server.asked_at))
         };
-        let (_, next) = held
+        let (_, next) = local_servers
             .iter()
             .filter_map(|local| Some((rank(local)?, local)))
             .min_by_key(|(rank, _)| *rank)?;
@@ -130,10 +134,10 @@ impl SourceSide {
     }
 
     /// Records that another machine has answered for a server's address.
-    pub(super) fn note_rival(&mut self, held: &LocalServer, now: Duration) {
+    pub(super) fn note_rival(&mut self, local: &LocalServer, now: Duration) {
         if let Some(listening) = self
             .servers
-            .get_mut(&held.server)
+            .get_mut(&local.server)
             .and_then(|server| server.listening.as_mut())
         {
             *listening = Listening {
@@ -146,29 +150,29 @@ impl SourceSide {
     /// Handles a notice about a server, and returns whether to answer with `Here`.
     pub(super) fn is_here(
         &mut self,
-        held: &LocalServer,
+        local: &LocalServer,
         notice: NoticeKind,
         epoch: Epoch,
-        is_reached: bool,
+        is_gateway_reached: bool,
         now: Duration,
-        acts: &mut Vec<AgentAction>,
+        actions: &mut Vec<AgentAction>,
     ) -> bool {
-        let server = self.servers.entry(held.server).or_default();
+        let server = self.servers.entry(local.server).or_default();
         if notice == NoticeKind::Replaced {
             server.replaced_in = server.replaced_in.max(epoch);
-        } else if notice == NoticeKind::Ask && held.gate.epoch < epoch {
+        } else if notice == NoticeKind::Ask && local.gate.epoch < epoch {
             // Confirming the epoch keeps recorded claims of a cancelled takeover from being
             // replayed.
-            acts.push(AgentAction::Confirm(held.server, epoch));
+            actions.push(AgentAction::Confirm(local.server, epoch));
         }
         let is_due = server
             .answered_at
             .is_none_or(|at| at + ANSWER_INTERVAL <= now);
         let is_here = is_due
-            && is_reached
-            && !held.gate.is_mute()
-            && server.replaced_in <= held.gate.epoch
-            && (held.gate.is_open(now)
+            && is_gateway_reached
+            && !local.gate.is_mute()
+            && server.replaced_in <= local.gate.epoch
+            && (local.gate.is_open(now)
                 || now < *server.promised_since.get_or_insert(now) + OPENS_WITHIN);
         server.answered_at = if is_here {
             Some(now)

@@ -113,7 +113,7 @@ impl Server {
 
     fn has_answered_itself(&self) -> bool {
         self.answer
-            .is_some_and(|(_, voice)| voice == AnsweredBy::Server)
+            .is_some_and(|(_, answered_by)| answered_by == AnsweredBy::Server)
     }
 
     fn is_silent(&self, now: Duration) -> bool {
@@ -177,22 +177,22 @@ pub(super) struct StandbySide {
 
 impl StandbySide {
     pub(super) fn order(&mut self, watched: &[WatchedServer], now: Duration) {
-        let mut before = std::mem::take(&mut self.servers);
+        let mut old_servers = std::mem::take(&mut self.servers);
         for order in watched {
             let key = (order.server, order.holder);
-            let known = before
+            let existing = old_servers
                 .remove(&key)
-                .filter(|known| known.order.network == order.network);
-            let server = match known {
+                .filter(|existing| existing.order.network == order.network);
+            let server = match existing {
                 // The claims of an earlier takeover say nothing about this one.
-                Some(known) => Server {
-                    claims: if known.order.epoch == order.epoch {
-                        known.claims
+                Some(existing) => Server {
+                    claims: if existing.order.epoch == order.epoch {
+                        existing.claims
                     } else {
                         None
                     },
                     order: order.clone(),
-                    ..known
+                    ..existing
                 },
                 None => Server::new(order, now),
             };
@@ -299,17 +299,17 @@ impl StandbySide {
         &mut self,
         gateway_of: impl Fn(&str) -> Gateway,
         now: Duration,
-        acts: &mut Vec<AgentAction>,
+        actions: &mut Vec<AgentAction>,
     ) -> bool {
         self.count_misses(gateway_of, now);
-        let asks = self.next_ask <= now;
-        let claims = self.next_claim <= now;
-        self.next_ask = if asks {
+        let is_ask_due = self.next_ask <= now;
+        let is_claim_due = self.next_claim <= now;
+        self.next_ask = if is_ask_due {
             now + ASK_INTERVAL
         } else {
             self.next_ask
         };
-        self.next_claim = if claims {
+        self.next_claim = if is_claim_due {
             now + CLAIM_INTERVAL
         } else {
             self.next_claim
@@ -329,8 +329,10 @@ impl StandbySide {
             let is_counting = server.claims.is_some() && !server.is_fenced();
             is_dense |= is_counting;
             let notice = match claim {
-                Some(notice) if asks || (claims && is_counting) => (notice, epoch.next()),
-                None if asks && mode != WatchMode::Replace => (NoticeKind::Ask, epoch),
+                Some(notice) if is_ask_due || (is_claim_due && is_counting) => {
+                    (notice, epoch.next())
+                }
+                None if is_ask_due && mode != WatchMode::Replace => (NoticeKind::Ask, epoch),
                 Some(_) | None => continue,
             };
             notices
@@ -341,7 +343,7 @@ impl StandbySide {
         let frame = |((network, notice, host), servers)| {
             AgentAction::Send(network, Frame::Notice(notice, host, servers))
         };
-        acts.extend(notices.into_iter().map(frame));
+        actions.extend(notices.into_iter().map(frame));
         is_dense
     }
 
@@ -349,18 +351,18 @@ impl StandbySide {
     pub(super) fn answered(
         &mut self,
         is_meant: impl Fn(&WatchedServer) -> bool,
-        voice: AnsweredBy,
+        answered_by: AnsweredBy,
         now: Duration,
     ) {
         // The successor answers for the address of a server that was replaced.
-        let asked = self
+        let candidates = self
             .servers
             .values_mut()
             .filter(|server| server.order.mode != WatchMode::Replace);
-        for server in asked.filter(|server| is_meant(&server.order)) {
+        for server in candidates.filter(|server| is_meant(&server.order)) {
             server.count_silence_from(now);
-            server.answer = Some((now, voice));
-            if voice == AnsweredBy::Agent {
+            server.answer = Some((now, answered_by));
+            if answered_by == AnsweredBy::Agent {
                 server.arp_from = now + AGENT_ANSWERS_WITHIN;
             }
             if server.order.mode == WatchMode::ClaimIfSilent {
@@ -375,9 +377,9 @@ impl StandbySide {
             let is_silent = is_ticking && server.is_silent(now);
             // An answer stays valid until the server's next probe, however many other servers are
             // probed meanwhile.
-            let holds =
+            let is_answer_valid =
                 is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
-            let has_answered = holds || server.has_answered_lately(now);
+            let has_answered = is_answer_valid || server.has_answered_lately(now);
             WatchStatus {
                 server: server.order.server,
                 epoch: server.order.epoch,

@@ -143,10 +143,10 @@ impl Accounts {
 
     /// The user whose password the link with this hash may set.
     pub fn user_by_link(&self, hash: &[u8; 32], now: Timestamp) -> Option<&User> {
-        let is_it = |link: &PasswordLink| link.hash == *hash && now < link.until;
+        let is_valid_link = |link: &PasswordLink| link.hash == *hash && now < link.until;
         self.users
             .values()
-            .find(|user| user.is_active() && user.link.as_ref().is_some_and(is_it))
+            .find(|user| user.is_active() && user.link.as_ref().is_some_and(is_valid_link))
     }
 
     /// The active users with the role of an administrator.
@@ -388,12 +388,12 @@ impl Accounts {
         } = created;
         // The leader has accepted a new token, so if the set is full, the token with the earliest
         // expiry has already expired.
-        let full = self
+        let user_at_limit = self
             .users
             .get(&user.id)
             .filter(|user| user.tokens.len() >= MAX_API_TOKENS);
-        let held = full.into_iter().flat_map(|user| &user.tokens);
-        if let Some((_, expired)) = held
+        let token_ids = user_at_limit.into_iter().flat_map(|user| &user.tokens);
+        if let Some((_, expired)) = token_ids
             .filter_map(|id| Some((self.token(*id)?.restrictions.until?, *id)))
             .min()
         {

@@ -30,12 +30,12 @@ impl Rules<'_> {
             ));
         }
         let restrictions = &mut created.restrictions;
-        let owned = self.accounts.rights_of(user, None);
+        let owner_rights = self.accounts.rights_of(user, None);
         self.check_customers(&mut restrictions.customers)?;
         if let Some(foreign) = restrictions
             .customers
             .iter()
-            .find(|name| !owned.reaches(name))
+            .find(|name| !owner_rights.reaches(name))
         {
             return Err(Refused::invalid(
                 "partitions",
@@ -69,11 +69,11 @@ impl Rules<'_> {
         &self,
         ApiTokensRevoked { user, tokens }: ApiTokensRevoked,
     ) -> Decided {
-        let is_itself = self
+        let is_revoking_itself = self
             .rights
             .token
             .is_some_and(|api_token| tokens == [api_token]);
-        let user = if is_itself {
+        let user = if is_revoking_itself {
             self.user(user.id)
         } else {
             self.own_or_managed(user.id, Privilege::TokenAdmin)
@@ -97,8 +97,8 @@ impl Rules<'_> {
         self.require_host_caller()?;
         uses.truncate(ApiTokensUsed::MAX_USES);
         // A time in the future would hide later uses.
-        for used in &mut uses {
-            used.at = used.at.min(self.now);
+        for token_use in &mut uses {
+            token_use.at = token_use.at.min(self.now);
         }
         Ok(vec![ApiTokensUsed { uses }.into()])
     }

@@ -54,7 +54,7 @@ impl Rules<'_> {
             ),
         ];
         match uses.into_iter().find(|(_, is_used)| *is_used) {
-            Some((what, _)) => Err(Refused::InUse(customer, what)),
+            Some((object_kind, _)) => Err(Refused::InUse(customer, object_kind)),
             None => Ok(vec![CustomerRemoved { customer }.into()]),
         }
     }

@@ -95,8 +95,8 @@ impl Accounts {
             customer,
         } = question;
         let user_rights = self.rights_of(user, None);
-        let narrowed = self.rights_of(user, token);
-        let mut found = vec![if user.is_active() {
+        let token_rights = self.rights_of(user, token);
+        let mut findings = vec![if user.is_active() {
             Found::UserActive
         } else {
             Found::UserSuspended
@@ -104,40 +104,40 @@ impl Accounts {
         if self.suspension(customer).is_some()
             && !rate_limited_customers(&user.profile.customers).is_empty()
         {
-            found.push(Found::CustomerSuspended);
+            findings.push(Found::CustomerSuspended);
         }
-        if narrowed.lacks_second_factor {
-            found.push(Found::SecondFactorMissing);
+        if token_rights.lacks_second_factor {
+            findings.push(Found::SecondFactorMissing);
         }
         if is_of_system(privilege) && customer != SYSTEM && !OF_OWN_SYSTEMS.contains(&privilege) {
-            found.push(Found::OnlyInSystem);
+            findings.push(Found::OnlyInSystem);
         }
-        found.push(if user_rights.reaches(customer) {
+        findings.push(if user_rights.reaches(customer) {
             Found::InCustomer
         } else {
             Found::NotInCustomer
         });
-        let has = self
+        let role_has_privilege = self
             .role(&user.profile.role)
             .into_iter()
             .flat_map(privileges_of)
-            .any(|held| held == privilege);
-        found.push(if has {
+            .any(|role_privilege| role_privilege == privilege);
+        findings.push(if role_has_privilege {
             Found::RoleHas
         } else {
             Found::RoleLacks
         });
         if let Some(token) = token {
-            found.push(if !token.is_active(now) {
+            findings.push(if !token.is_active(now) {
                 Found::TokenExpired
             } else if token.restrictions.is_read_only && !only_reads(privilege) {
                 Found::TokenReadOnly
-            } else if user_rights.reaches(customer) && !narrowed.reaches(customer) {
+            } else if user_rights.reaches(customer) && !token_rights.reaches(customer) {
                 Found::TokenForOtherCustomers
             } else {
                 Found::TokenAllows
             });
-            found.extend(
+            findings.extend(
                 token
                     .restrictions
                     .networks
@@ -146,6 +146,6 @@ impl Accounts {
                     .map(Found::TokenNetwork),
             );
         }
-        found
+        findings
     }
 }

@@ -44,7 +44,7 @@ impl Accounts {
         now: Timestamp,
     ) -> Result<Rights, Rejection> {
         let Credential { kind, id, address } = *credential;
-        let active = |id| self.user(id).filter(|user| user.is_active());
+        let active_user = |id| self.user(id).filter(|user| user.is_active());
         match kind {
             CredentialKind::Session if sessions.has_ended(id) => Err(Rejection::SessionEnded),
             // An unknown session is accepted: a sign-in with a one-time password needs no leader,
@@ -53,7 +53,7 @@ impl Accounts {
             CredentialKind::UserSession => {
                 let user = sessions
                     .user_of(id)
-                    .and_then(active)
+                    .and_then(active_user)
                     .ok_or(Rejection::SessionEnded)?;
                 self.require_unsuspended(user)?;
                 Ok(self.rights_of(user, None))
@@ -66,7 +66,7 @@ impl Accounts {
                             || networks.iter().any(|network| network.contains(&address)))
                 });
                 let user = token
-                    .and_then(|token| active(token.user))
+                    .and_then(|token| active_user(token.user))
                     .ok_or(Refused::TokenEnded)?;
                 self.require_unsuspended(user)?;
                 Ok(self.rights_of(user, token))
@@ -83,13 +83,13 @@ impl Accounts {
         let applies = |privilege: &Privilege| {
             !lacks_second_factor && (!is_read_only || only_reads(*privilege))
         };
-        let limits = [&user.profile.customers]
+        let customer_lists = [&user.profile.customers]
             .into_iter()
             .chain(token.map(|token| &token.restrictions.customers));
-        let limits = limits
+        let customer_lists = customer_lists
             .filter(|names| !names.is_empty())
             .map(|names| BTreeSet::from_iter(names.clone()));
-        let mut customers = limits.reduce(|limit, narrowed| &limit & &narrowed);
+        let mut customers = customer_lists.reduce(|limit, narrowed| &limit & &narrowed);
         if !rate_limited_customers(&user.profile.customers).is_empty() {
             customers
                 .iter_mut()
@@ -147,12 +147,12 @@ impl Rights {
         match self
             .customers
             .as_ref()
-            .filter(|customer| !customer.contains(SYSTEM))
+            .filter(|customers| !customers.contains(SYSTEM))
         {
             None => Vec::new(),
             // Tokens whose owners have lost their customers share one rate limit.
-            Some(items) if items.is_empty() => vec![String::new()],
-            Some(items) => items.iter().cloned().collect(),
+            Some(customers) if customers.is_empty() => vec![String::new()],
+            Some(customers) => customers.iter().cloned().collect(),
         }
     }
 
@@ -169,7 +169,7 @@ impl Rights {
     pub fn reaches(&self, customer: &str) -> bool {
         self.customers
             .as_ref()
-            .is_none_or(|items| items.contains(customer))
+            .is_none_or(|customers| customers.contains(customer))
     }
 
     /// Whether the caller has access to all of these customers. An empty list means every customer.
@@ -319,10 +319,10 @@ pub fn rate_limited_customers(customers: &[String]) -> &[String] {
     }
 }
 
-pub(in crate::decide) fn allow(is_allowed: bool, otherwise: &str) -> Result<(), Refused> {
+pub(in crate::decide) fn allow(is_allowed: bool, refusal_text: &str) -> Result<(), Refused> {
     if is_allowed {
         Ok(())
     } else {
-        Err(Refused::Forbidden(otherwise.to_owned()))
+        Err(Refused::Forbidden(refusal_text.to_owned()))
     }
 }

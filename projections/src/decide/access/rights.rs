@@ -71,7 +71,7 @@ pub(in crate::decide) fn check(
     reason = "no user may ask for a command that is not named"
 )]
 fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result<(), Refused> {
-    if !matches!(body, CommandBody::Compute(asked) if matches!(**asked, crate::decide::ComputeCommand::ReadCalls { .. }))
+    if !matches!(body, CommandBody::Compute(command) if matches!(**command, crate::decide::ComputeCommand::ReadCalls { .. }))
     {
         rights.require_write_access()?;
     }
@@ -104,11 +104,11 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
         | CommandBody::AddAuthority { .. }
         | CommandBody::RetireAuthority { .. } => rights.require(Privilege::HostMembers),
         CommandBody::EndSessions(ended) => {
-            let mut open = ended
+            let mut open_sessions = ended
                 .sessions
                 .iter()
                 .filter(|id| !model.sessions.has_ended(**id));
-            let is_allowed = open
+            let is_allowed = open_sessions
                 .all(|id| rights.rules_session_of(&model.accounts, model.sessions.user_of(*id)));
             allow(is_allowed, "you may not end the sessions of this user")
         }

@@ -60,17 +60,19 @@ pub fn is_built_in(name: &str) -> bool {
 
 /// A role's privileges that this version knows.
 pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
-    let named = || {
+    let listed_privileges = || {
         role.privileges
             .iter()
             .filter_map(|name| Privilege::from_name(name))
     };
-    let has = |wanted: &Privilege| named().any(|privilege| privilege == *wanted);
+    let has_privilege =
+        |wanted: &Privilege| listed_privileges().any(|privilege| privilege == *wanted);
     // A role that predates `calls.read` must still be able to manage operators. It could create an
     // operator who reads calls, so it gets that privilege too.
-    let manages_operators =
-        [UserEdit, TokenAdmin].iter().any(has) && VIEW.iter().chain(&OPERATE).all(has);
-    named().chain((manages_operators && !has(&CallsRead)).then_some(CallsRead))
+    let manages_operators = [UserEdit, TokenAdmin].iter().any(has_privilege)
+        && VIEW.iter().chain(&OPERATE).all(has_privilege);
+    listed_privileges()
+        .chain((manages_operators && !has_privilege(&CallsRead)).then_some(CallsRead))
 }
 
 /// Whether a read-only token keeps a privilege.
@@ -114,11 +116,11 @@ impl Rules<'_> {
             .iter()
             .find(|name| Privilege::from_name(name).is_none())
         {
-            let known = Privilege::ALL.map(Privilege::name).join(", ");
+            let known_names = Privilege::ALL.map(Privilege::name).join(", ");
             return Err(Refused::invalid(
                 "privileges",
                 unknown,
-                format!("is not a privilege; use some of {known}"),
+                format!("is not a privilege; use some of {known_names}"),
             ));
         }
         role.privileges.sort();
@@ -174,7 +176,7 @@ mod tests {
 
     #[test]
     fn an_older_role_that_managed_operators_still_has_all_their_privileges() {
-        let older = |name: &str| {
+        let old_role_reads_calls = |name: &str| {
             let mut role = BUILT_IN
                 .iter()
                 .find(|role| role.name == name)
@@ -185,7 +187,7 @@ mod tests {
             privileges_of(&role).any(|privilege| privilege == CallsRead)
         };
         assert_eq!(
-            [ADMINISTRATOR, "partition-admin", "operator", "auditor"].map(older),
+            [ADMINISTRATOR, "partition-admin", "operator", "auditor"].map(old_role_reads_calls),
             [true, true, false, false]
         );
     }

@@ -51,7 +51,7 @@ impl Accounts {
         &self,
         sessions: &Sessions,
         by: &Caller,
-        wanted: AccountEvent,
+        requested_event: AccountEvent,
         now: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let rights = by
@@ -65,7 +65,7 @@ impl Accounts {
             rights: rights.unwrap_or_else(Rights::all),
             now,
         };
-        Ok(match wanted {
+        Ok(match requested_event {
             AccountEvent::CustomerCreated(created) => rules.create_customer(created.customer),
             AccountEvent::CustomerRemoved(removed) => rules.remove_customer(removed.customer),
             AccountEvent::RoleDefined(defined) => rules.define_role(defined),
@@ -103,8 +103,8 @@ impl Accounts {
 impl Rules<'_> {
     /// Looks up a user that is visible to the caller.
     pub(super) fn user(&self, id: UserId) -> Result<&User, Refused> {
-        let found = self.accounts.user(id).filter(|user| self.rights.sees(user));
-        found.ok_or_else(|| Refused::NotFound("user", id.to_string()))
+        let user = self.accounts.user(id).filter(|user| self.rights.sees(user));
+        user.ok_or_else(|| Refused::NotFound("user", id.to_string()))
     }
 
     /// Looks up a user that the caller may act on with this privilege.
@@ -138,7 +138,7 @@ impl Rules<'_> {
         let sessions: Vec<_> = self
             .sessions
             .open()
-            .map(|began| began.session)
+            .map(|sign_in| sign_in.session)
             .filter(is_chosen)
             .collect();
         let by = self.by.actor.clone();

@@ -83,14 +83,14 @@ impl Sessions {
         self.by_id.get(&id).filter(|session| session.is_open)?.user
     }
 
-    pub(crate) fn evolve(&mut self, event: &AccessEvent, changed: LogIndex) {
+    pub(crate) fn evolve(&mut self, event: &AccessEvent, index: LogIndex) {
         match event {
-            AccessEvent::SignedIn(began) => self.add(began, None, changed),
+            AccessEvent::SignedIn(began) => self.add(began, None, index),
             AccessEvent::SessionsEnded(SessionsEnded { sessions, .. }) => {
                 for id in sessions {
                     if let Some(session) = self.by_id.get_mut(id) {
                         session.is_open = false;
-                        session.changed = changed;
+                        session.changed = index;
                     }
                 }
             }
@@ -98,9 +98,9 @@ impl Sessions {
         }
     }
 
-    pub(crate) fn evolve_account(&mut self, event: &AccountEvent, changed: LogIndex) {
+    pub(crate) fn evolve_account(&mut self, event: &AccountEvent, index: LogIndex) {
         if let AccountEvent::UserSignedIn(signed) = event {
-            self.add(&signed.began, Some(signed.user.id), changed);
+            self.add(&signed.began, Some(signed.user.id), index);
         } else if let AccountEvent::SessionsUsed(SessionsUsed { sessions, at }) = event {
             for id in sessions {
                 self.by_id
@@ -134,15 +134,16 @@ impl Sessions {
 
     /// Forgets the host's session that ended first, or else its oldest one.
     fn evict_if_full(&mut self, host: HostId) {
-        let of_host = || {
+        let host_sessions = || {
             self.by_id
                 .values()
                 .filter(|session| session.began.host == host)
         };
-        if of_host().count() >= REMEMBERED
-            && let Some(first) = of_host().min_by_key(|session| (session.is_open, session.changed))
+        if host_sessions().count() >= REMEMBERED
+            && let Some(oldest) =
+                host_sessions().min_by_key(|session| (session.is_open, session.changed))
         {
-            let id = first.began.session;
+            let id = oldest.began.session;
             self.by_id.remove(&id);
         }
     }
@@ -152,13 +153,13 @@ impl Sessions {
 pub(in crate::decide) fn begin(
     model: &Model,
     origin: &Origin,
-    began: SignedIn,
+    sign_in: SignedIn,
 ) -> Result<Vec<Event>, Rejection> {
-    is_member_itself(model, origin, began.host)?;
-    Ok(if model.sessions.by_id.contains_key(&began.session) {
+    is_member_itself(model, origin, sign_in.host)?;
+    Ok(if model.sessions.by_id.contains_key(&sign_in.session) {
         Vec::new()
     } else {
-        vec![began.into()]
+        vec![sign_in.into()]
     })
 }
 

@@ -27,24 +27,24 @@ pub const fn totp_step(now: Timestamp) -> u64 {
 }
 
 impl Rules<'_> {
-    pub(super) fn sign_in(&self, signed: UserSignedIn) -> Decided {
+    pub(super) fn sign_in(&self, sign_in: UserSignedIn) -> Decided {
         self.require_host_caller()?;
         let has_password = |user: &User| {
             user.password
                 .as_ref()
-                .is_some_and(|sealed| sealed.key == signed.password)
+                .is_some_and(|sealed| sealed.key == sign_in.password)
         };
         let user = self
             .accounts
-            .user(signed.user.id)
+            .user(sign_in.user.id)
             .filter(|user| user.is_active() && has_password(user));
         let user = user.ok_or(Refused::WrongPassword)?;
         self.accounts.require_unsuspended(user)?;
-        self.check_factor(user, signed.factor)?;
+        self.check_factor(user, sign_in.factor)?;
         Ok(vec![
             UserSignedIn {
                 user: user.person(),
-                ..signed
+                ..sign_in
             }
             .into(),
         ])
@@ -85,14 +85,15 @@ impl Rules<'_> {
                 user
             }
         };
-        let ended = self.end_sessions(user, self.by.credential.map(|credential| credential.id));
+        let sessions_ended =
+            self.end_sessions(user, self.by.credential.map(|credential| credential.id));
         Ok([PasswordSet {
             user: user.person(),
             ..set
         }
         .into()]
         .into_iter()
-        .chain(ended)
+        .chain(sessions_ended)
         .collect())
     }
 
@@ -105,14 +106,15 @@ impl Rules<'_> {
                 user.profile.email.clone(),
             ));
         }
-        let ended = self.end_sessions(user, self.by.credential.map(|credential| credential.id));
+        let sessions_ended =
+            self.end_sessions(user, self.by.credential.map(|credential| credential.id));
         Ok([TotpEnrolled {
             user: user.person(),
             ..enrolled
         }
         .into()]
         .into_iter()
-        .chain(ended)
+        .chain(sessions_ended)
         .collect())
     }
 
@@ -134,8 +136,8 @@ impl Rules<'_> {
     pub(super) fn count_wrong_code(&self, id: UserId) -> Decided {
         self.require_host_caller()?;
         let user = self.user(id)?;
-        let counting = user.totp.iter().filter(|totp| !totp.is_locked());
-        Ok(counting
+        let unlocked_totp = user.totp.iter().filter(|totp| !totp.is_locked());
+        Ok(unlocked_totp
             .map(|_| {
                 TotpFailed {
                     user: user.person(),

@@ -72,14 +72,16 @@ impl Rules<'_> {
             .collect())
     }
 
-    fn keep_an_administrator(&self, leaving: &User) -> Result<(), Refused> {
+    fn keep_an_administrator(&self, leaving_user: &User) -> Result<(), Refused> {
         if self
             .accounts
             .administrators()
             .map(|user| user.id)
-            .eq([leaving.id])
+            .eq([leaving_user.id])
         {
-            return Err(Refused::LastAdministrator(leaving.profile.email.clone()));
+            return Err(Refused::LastAdministrator(
+                leaving_user.profile.email.clone(),
+            ));
         }
         Ok(())
     }
@@ -119,46 +121,49 @@ impl Rules<'_> {
     fn check_grant(
         &self,
         user: Option<&User>,
-        name: &str,
+        role_name: &str,
         customers: &mut Vec<String>,
     ) -> Result<(), Refused> {
-        let visible = || {
+        let visible_roles = || {
             self.accounts
                 .roles()
                 .filter(|role| self.rights.sees_role(role))
         };
-        let role = visible().find(|role| role.name == name).ok_or_else(|| {
-            let names: Vec<&str> = visible()
-                .take(ROLES_SHOWN)
-                .map(|role| role.name.as_str())
-                .collect();
-            Refused::invalid(
-                "role",
-                name,
-                format!("is not a role; use one such as {}", names.join(", ")),
-            )
-        })?;
+        let role = visible_roles()
+            .find(|role| role.name == role_name)
+            .ok_or_else(|| {
+                let names: Vec<&str> = visible_roles()
+                    .take(ROLES_SHOWN)
+                    .map(|role| role.name.as_str())
+                    .collect();
+                Refused::invalid(
+                    "role",
+                    role_name,
+                    format!("is not a role; use one such as {}", names.join(", ")),
+                )
+            })?;
         self.check_customers(customers)?;
-        if name == ADMINISTRATOR {
+        if role_name == ADMINISTRATOR {
             customers.clear();
         }
-        if customers.is_empty() && !GLOBAL_ROLES.contains(&name) {
+        if customers.is_empty() && !GLOBAL_ROLES.contains(&role_name) {
             return Err(Refused::invalid(
                 "partitions",
-                name,
+                role_name,
                 "is a role for customers; name at least one",
             ));
         }
-        if role.customer != SYSTEM && customers.iter().any(|given| *given != role.customer) {
+        if role.customer != SYSTEM && customers.iter().any(|customer| *customer != role.customer) {
             return Err(Refused::invalid(
                 "role",
-                name,
+                role_name,
                 format!("applies only to the customer {}", role.customer),
             ));
         }
         self.rights.require_privileges_of(role)?;
-        if user.is_none_or(|user| user.profile.role != name || user.profile.customers != *customers)
-        {
+        if user.is_none_or(|user| {
+            user.profile.role != role_name || user.profile.customers != *customers
+        }) {
             self.rights.require_as_strict(role)?;
         }
         self.rights.require_customers(customers)

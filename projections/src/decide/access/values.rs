@@ -29,8 +29,8 @@ const SPELLINGS: [(char, &str); 9] = [
 ];
 
 /// A role's or customer's name as it is stored: `Partition Admin` is `partition-admin`.
-pub fn plain_name(typed: &str) -> String {
-    typed
+pub fn plain_name(input: &str) -> String {
+    input
         .trim()
         .to_ascii_lowercase()
         .replace(char::is_whitespace, "-")
@@ -39,42 +39,45 @@ pub fn plain_name(typed: &str) -> String {
 /// The short name for a company's name: `Bäckerei Süd` gets `backerei-sud`. A text that is already
 /// a valid name only goes through [`plain_name`]. A name without Latin letters gets a short name
 /// from its hash.
-pub fn short_name(typed: &str) -> String {
-    let plain = plain_name(typed);
+pub fn short_name(input: &str) -> String {
+    let plain = plain_name(input);
     if check_name(&plain).is_ok()
-        || !typed.contains(char::is_alphanumeric)
-        || !is_visible_line(typed.trim())
+        || !input.contains(char::is_alphanumeric)
+        || !is_visible_line(input.trim())
     {
         return plain;
     }
-    let mut spelt = String::new();
-    for letter in typed
+    let mut ascii_spelling = String::new();
+    for letter in input
         .to_lowercase()
         .nfkd()
         .filter(|letter| !is_combining_mark(*letter) && !"'’.".contains(*letter))
     {
-        match SPELLINGS.iter().find(|(candidate, _)| *candidate == letter) {
-            Some((_, latin)) => spelt.push_str(latin),
-            None => spelt.push(if letter.is_ascii_alphanumeric() {
+        match SPELLINGS
+            .iter()
+            .find(|(special_letter, _)| *special_letter == letter)
+        {
+            Some((_, latin)) => ascii_spelling.push_str(latin),
+            None => ascii_spelling.push(if letter.is_ascii_alphanumeric() {
                 letter
             } else {
                 ' '
             }),
         }
     }
-    let mut name = Vec::from_iter(spelt.split_whitespace()).join("-");
+    let mut name = Vec::from_iter(ascii_spelling.split_whitespace()).join("-");
     name.truncate(LONGEST_NAME);
     if name.is_empty() {
         let hash =
-            CanonicalHasher::of(|out| composed(&typed.trim().to_lowercase()).into_bytes().put(out));
+            CanonicalHasher::of(|out| composed(&input.trim().to_lowercase()).into_bytes().put(out));
         return format!("customer-{:.8}", hex(&hash));
     }
     name.trim_end_matches('-').to_owned()
 }
 
 /// An e-mail address as it is stored.
-pub fn plain_email(typed: &str) -> String {
-    composed(&typed.trim().to_lowercase())
+pub fn plain_email(input: &str) -> String {
+    composed(&input.trim().to_lowercase())
 }
 
 /// A text in Unicode's composed form (NFC). Keyboards type `ö` as one character or as two.
@@ -88,10 +91,10 @@ pub fn composed(text: &str) -> String {
 
 /// The forms in which a text may be stored, each once: as it is typed, composed and decomposed.
 /// Earlier versions stored what was typed.
-pub fn unicode_forms(typed: &str) -> Vec<String> {
-    let mut forms = vec![typed.to_owned()];
-    if !typed.is_ascii() {
-        for form in [composed(typed), typed.nfd().collect()] {
+pub fn unicode_forms(input: &str) -> Vec<String> {
+    let mut forms = vec![input.to_owned()];
+    if !input.is_ascii() {
+        for form in [composed(input), input.nfd().collect()] {
             if !forms.contains(&form) {
                 forms.push(form);
             }
@@ -105,7 +108,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Refused> {
     let has_form = name.starts_with(is_plain)
         && name
             .chars()
-            .all(|next| is_plain(next) || "-_.".contains(next));
+            .all(|letter| is_plain(letter) || "-_.".contains(letter));
     if has_form && name.len() <= LONGEST_NAME {
         return Ok(());
     }
@@ -150,6 +153,7 @@ pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(
 /// words and emoji. After an ASCII letter a joiner has no effect, and would only make two names
 /// look the same.
 fn is_visible_except_joiners(text: &str) -> bool {
+    // Splits into runs of non-ASCII characters; the first character of each must be visible.
     let mut words = text
         .split(|letter: char| letter.is_ascii())
         .filter(|word| !word.is_empty());
@@ -173,7 +177,7 @@ mod tests {
 
     #[test]
     fn every_company_gets_a_short_name() {
-        for (typed, short) in [
+        for (input, short) in [
             ("City Bank", "city-bank"),
             ("a_b.c", "a_b.c"),
             ("Acme, Inc.", "acme-inc"),
@@ -182,7 +186,7 @@ mod tests {
             ("Bäckerei Süd", "backerei-sud"),
             ("Ørsted Straße", "orsted-strasse"),
         ] {
-            assert_eq!(short_name(typed), short);
+            assert_eq!(short_name(input), short);
         }
         let others = ["株式会社", "Рога и копыта", &"Long & ".repeat(30)].map(short_name);
         assert!(
@@ -192,7 +196,7 @@ mod tests {
         assert!(
             ["", "?!", "a\u{202e}b"]
                 .iter()
-                .all(|typed| check_name(&short_name(typed)).is_err())
+                .all(|input| check_name(&short_name(input)).is_err())
         );
     }
 

@@ -28,21 +28,26 @@ pub(in crate::decide) fn report(
     is_member_itself(model, origin, host)?;
     let hosts = &model.hosts;
     let compute = &model.compute;
-    let (had, had_peer) = hosts.reached_at(host);
+    let (old_addresses, old_peer) = hosts.reached_at(host);
     let is_free = |address: &IpAddr| {
         hosts.role(host) != Some(HostRole::SensorOnly)
             && (hosts.owner(*address).is_none() || special(*address).is_some())
             && compute.holder_of_address(*address).is_none()
     };
-    let wanted = addresses
+    let accepted = addresses
         .into_iter()
         .map(canonical)
-        .filter(|address| had.contains(address) || is_free(address));
-    let mut addresses = BTreeSet::from_iter(wanted.take(MAX_ADDRESSES_OF_HOST));
-    let mut new = Vec::from_iter(addresses.difference(&had).copied().filter(IpAddr::is_ipv4));
+        .filter(|address| old_addresses.contains(address) || is_free(address));
+    let mut addresses = BTreeSet::from_iter(accepted.take(MAX_ADDRESSES_OF_HOST));
+    let mut new = Vec::from_iter(
+        addresses
+            .difference(&old_addresses)
+            .copied()
+            .filter(IpAddr::is_ipv4),
+    );
     let mut changed = Vec::new();
     // An address with forwards stays until another one replaces it.
-    for old in Vec::from_iter(had.difference(&addresses).copied()) {
+    for old in Vec::from_iter(old_addresses.difference(&addresses).copied()) {
         if compute.servers_behind(old).next().is_some() {
             new.sort_by_key(|new| is_private(*new) == is_private(old));
             match new.pop() {
@@ -51,8 +56,8 @@ pub(in crate::decide) fn report(
             }
         }
     }
-    let peer = peer.or(had_peer);
-    if addresses == had && peer == had_peer {
+    let peer = peer.or(old_peer);
+    if addresses == old_addresses && peer == old_peer {
         return Ok(Vec::new());
     }
     let addresses = Vec::from_iter(addresses);

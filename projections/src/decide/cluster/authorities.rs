@@ -68,7 +68,7 @@ impl Authorities {
     fn certificate(&self, key_hash: &[u8; 32]) -> Option<&Vec<u8>> {
         self.trusted
             .iter()
-            .find(|(held, _)| held == key_hash)
+            .find(|(trusted_hash, _)| trusted_hash == key_hash)
             .map(|(_, certificate)| certificate)
     }
 
@@ -78,13 +78,15 @@ impl Authorities {
 
     pub(crate) fn add(&mut self, AuthorityAdded { certificate, by: _ }: &AuthorityAdded) {
         if let Some(key_hash) = key_hash(certificate) {
-            self.trusted.retain(|(held, _)| *held != key_hash);
+            self.trusted
+                .retain(|(trusted_hash, _)| *trusted_hash != key_hash);
             self.trusted.push((key_hash, certificate.clone()));
         }
     }
 
     pub(crate) fn retire(&mut self, AuthorityRetired { key_hash, by: _ }: &AuthorityRetired) {
-        self.trusted.retain(|(held, _)| held != key_hash);
+        self.trusted
+            .retain(|(trusted_hash, _)| trusted_hash != key_hash);
         self.retired.insert(*key_hash);
     }
 }
@@ -112,8 +114,8 @@ pub(in crate::decide) fn add(
         return Ok(Vec::new());
     }
     // The first CA, which is in no event, is always the first to be retired.
-    let unnamed = usize::from(retired.is_empty());
-    if unnamed + trusted.len() >= MAX_AUTHORITIES {
+    let first_ca_count = usize::from(retired.is_empty());
+    if first_ca_count + trusted.len() >= MAX_AUTHORITIES {
         return Err(Rejection::ListFull {
             list: "authorities",
             limit: MAX_AUTHORITIES,
@@ -182,21 +184,21 @@ struct Element<'a> {
 impl<'a> Element<'a> {
     fn first(bytes: &'a [u8]) -> Option<Self> {
         let (&tag, after_tag) = bytes.split_first()?;
-        let (&short, after_short) = after_tag.split_first()?;
-        let (length, header) = match short {
-            0..=0x7f => (usize::from(short), 2),
-            0x81 => (usize::from(*after_short.first()?), 3),
+        let (&length_byte, after_length_byte) = after_tag.split_first()?;
+        let (length, header_length) = match length_byte {
+            0..=0x7f => (usize::from(length_byte), 2),
+            0x81 => (usize::from(*after_length_byte.first()?), 3),
             0x82 => {
-                let length = after_short.first_chunk::<2>()?;
+                let length = after_length_byte.first_chunk::<2>()?;
                 (usize::from(u16::from_be_bytes(*length)), 4)
             }
             _ => return None, // Longer than any certificate that is taken.
         };
-        let (whole, rest) = bytes.split_at_checked(header + length)?;
+        let (whole, rest) = bytes.split_at_checked(header_length + length)?;
         Some(Self {
             tag,
             whole,
-            content: whole.get(header..)?,
+            content: whole.get(header_length..)?,
             rest,
         })
     }
@@ -275,7 +277,7 @@ mod tests {
     #[test]
     fn authorities_rotate_and_one_that_was_retired_never_comes_back() {
         let mut model = Model::default();
-        let retire_it = |key_hash| AuthorityRetired {
+        let retirement = |key_hash| AuthorityRetired {
             key_hash,
             by: Actor::System,
         };
@@ -285,14 +287,14 @@ mod tests {
             Err(Rejection::NoCertificate)
         );
         assert_eq!(
-            retire(&model, retire_it([1; 32])),
+            retire(&model, retirement([1; 32])),
             Err(Rejection::LastAuthority)
         );
         assert_eq!(add(&model, added(bytes(CERTIFICATE))).unwrap().len(), 1);
         model.authorities.add(&added(bytes(CERTIFICATE)));
         assert_eq!(add(&model, added(bytes(CERTIFICATE))), Ok(Vec::new()));
         assert_eq!(
-            retire(&model, retire_it(first)),
+            retire(&model, retirement(first)),
             Err(Rejection::LastAuthority)
         );
         let full = Rejection::ListFull {
@@ -304,13 +306,13 @@ mod tests {
             Err(full.clone()),
             "the unnamed one is trusted still"
         );
-        model.authorities.retire(&retire_it([1; 32]));
+        model.authorities.retire(&retirement([1; 32]));
         assert_eq!(add(&model, added(another(1))).unwrap().len(), 1);
         model.authorities.add(&added(another(1)));
         assert_eq!(add(&model, added(another(2))), Err(full));
-        assert_eq!(retire(&model, retire_it(first)).unwrap().len(), 1);
-        model.authorities.retire(&retire_it(first));
-        assert_eq!(retire(&model, retire_it(first)), Ok(Vec::new()));
+        assert_eq!(retire(&model, retirement(first)).unwrap().len(), 1);
+        model.authorities.retire(&retirement(first));
+        assert_eq!(retire(&model, retirement(first)), Ok(Vec::new()));
         assert_eq!(
             add(&model, added(bytes(CERTIFICATE))),
             Err(Rejection::AuthorityRetired)
@@ -319,7 +321,7 @@ mod tests {
         assert_eq!(
             model
                 .authorities()
-                .map(|held| held.certificate.to_vec())
+                .map(|authority| authority.certificate.to_vec())
                 .collect::<Vec<_>>(),
             [another(1)]
         );

@@ -134,7 +134,7 @@ impl Chapters {
             ChapterEvent::Cut(ChapterCut { chapter, last }) => self.cut(*chapter, *last, at),
             ChapterEvent::Sealed(ChapterSealed { chapter, seal }) => {
                 self.last_sealed = self.last_sealed.max(Some(*chapter));
-                self.change(*chapter, |held| held.seal = Some(*seal));
+                self.change(*chapter, |state| state.seal = Some(*seal));
             }
             ChapterEvent::Witnessed(SealWitnessed {
                 chapter,
@@ -153,7 +153,7 @@ impl Chapters {
                 self.erased_upto = self.erased_upto.max(Some((*chapter, *last)));
             }
             ChapterEvent::RolledUp(AttackRolledUp { chapter, counts: _ }) => {
-                self.change(*chapter, |held| held.is_rolled_up = true);
+                self.change(*chapter, |state| state.is_rolled_up = true);
             }
             ChapterEvent::StateSaved(saved) => self.states.note(saved),
         }
@@ -187,11 +187,12 @@ impl Chapters {
     }
 
     fn sealed(&self, chapter: ChapterNumber) -> Result<(&Chapter, [u8; 32]), Rejection> {
-        let held = self
+        let state = self
             .get(chapter)
             .ok_or(Rejection::UnknownChapter { chapter })?;
-        held.seal
-            .map(|seal| (held, seal))
+        state
+            .seal
+            .map(|seal| (state, seal))
             .ok_or(Rejection::ChapterNotSealed { chapter })
     }
 }
@@ -206,10 +207,10 @@ pub fn due(
 ) -> Option<CommandBody> {
     let chapters = model.chapters();
     let last = model.applied();
-    let before = chapters
+    let previous_last = chapters
         .last_cut
         .map_or(LogIndex::default(), |(_, last)| last);
-    let entries = last.get().saturating_sub(before.get());
+    let entries = last.get().saturating_sub(previous_last.get());
     let is_of_yesterday = chapters
         .open_since
         .is_some_and(|since| day_of(since) < day_of(now));
@@ -227,8 +228,8 @@ fn successor(chapter: Option<ChapterNumber>) -> ChapterNumber {
 
 /// Decides on a cut: it must follow the previous one, and its last entry must exist.
 pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>, Rejection> {
-    let before = model.chapters.last_cut;
-    let least = before.map_or(1, |(_, last)| last.get().saturating_add(1));
+    let previous_cut = model.chapters.last_cut;
+    let least = previous_cut.map_or(1, |(_, last)| last.get().saturating_add(1));
     let most = model.applied().get();
     if !(least..=most).contains(&last.get()) {
         return Err(Rejection::OutOfRange {
@@ -238,7 +239,7 @@ pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>
             most,
         });
     }
-    let chapter = successor(before.map(|(chapter, _)| chapter));
+    let chapter = successor(previous_cut.map(|(chapter, _)| chapter));
     Ok(vec![ChapterCut { chapter, last }.into()])
 }
 
@@ -249,10 +250,10 @@ pub(in crate::decide) fn seal(
 ) -> Result<Vec<Event>, Rejection> {
     let chapters = &model.chapters;
     let chapter = sealed.chapter;
-    let held = chapters
+    let state = chapters
         .get(chapter)
         .ok_or(Rejection::UnknownChapter { chapter })?;
-    match held.seal {
+    match state.seal {
         Some(seal) if seal == sealed.seal => Ok(Vec::new()),
         Some(_) => Err(Rejection::SealDiffers { chapter }),
         None if chapter == successor(chapters.last_sealed) => Ok(vec![sealed.into()]),
@@ -285,8 +286,8 @@ pub(in crate::decide) fn witness(
             expected: SIGNATURE_BYTES,
         });
     }
-    let (held, _) = model.chapters.sealed(*chapter)?;
-    if held.witnesses.contains(&host) {
+    let (state, _) = model.chapters.sealed(*chapter)?;
+    if state.witnesses.contains(&host) {
         return Ok(Vec::new());
     }
     Ok(vec![witnessed.into()])
@@ -349,8 +350,8 @@ pub(in crate::decide) fn roll_up(
     {
         return Err(Rejection::AlreadyErased { chapter, upto });
     }
-    let (held, _) = model.chapters.sealed(chapter)?;
-    if held.is_rolled_up {
+    let (state, _) = model.chapters.sealed(chapter)?;
+    if state.is_rolled_up {
         return Ok(Vec::new());
     }
     Ok(vec![AttackRolledUp { chapter, counts }.into()])

@@ -218,14 +218,14 @@ impl Hosts {
             .filter(|host| host.state != HostState::Removed)
     }
 
-    fn others(&self, than: HostId) -> impl Iterator<Item = (HostId, &Host)> {
+    fn others(&self, except: HostId) -> impl Iterator<Item = (HostId, &Host)> {
         let members = self
             .by_id
             .iter()
             .filter(|(_, host)| host.state != HostState::Removed);
         members
             .map(|(id, host)| (*id, host))
-            .filter(move |(id, _)| *id != than)
+            .filter(move |(id, _)| *id != except)
     }
 
     pub(crate) fn evolve(&mut self, event: &HostEvent, context: EventContext) {
@@ -248,13 +248,13 @@ impl Hosts {
                 let peer = *peer;
                 let role = *role;
                 let state = HostState::Active;
-                let before = self.by_id.get(host);
-                let key = before.and_then(|before| before.key);
-                let incarnation = before.and_then(|before| before.incarnation);
-                let switch = before.map_or(EnforcementMode::Block, |before| before.switch);
-                let switched_at = before.map_or(Timestamp::ZERO, |before| before.switched_at);
-                let exclusion = before.and_then(|before| before.exclusion.clone());
-                let host_now = Host {
+                let existing = self.by_id.get(host);
+                let key = existing.and_then(|existing| existing.key);
+                let incarnation = existing.and_then(|existing| existing.incarnation);
+                let switch = existing.map_or(EnforcementMode::Block, |existing| existing.switch);
+                let switched_at = existing.map_or(Timestamp::ZERO, |existing| existing.switched_at);
+                let exclusion = existing.and_then(|existing| existing.exclusion.clone());
+                let enrolled_host = Host {
                     name,
                     addresses,
                     peer,
@@ -266,7 +266,7 @@ impl Hosts {
                     switched_at,
                     exclusion,
                 };
-                self.by_id.insert(*host, host_now);
+                self.by_id.insert(*host, enrolled_host);
             }
             HostEvent::Active(HostActive { host }) => self.set(*host, HostState::Active),
             HostEvent::Inactive(HostInactive { host, last_heard }) => {
@@ -341,14 +341,14 @@ pub(in crate::decide) fn enrol(
 ) -> Result<Vec<Event>, Rejection> {
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
     check(model, host, addresses.len())?;
-    let before = model.hosts.member(host);
-    let peer = peer.or(before.and_then(|before| before.peer));
-    let role = before.map_or(HostRole::VoterCapable, |before| before.role);
-    let same = |before: &Host| {
+    let existing = model.hosts.member(host);
+    let peer = peer.or(existing.and_then(|existing| existing.peer));
+    let role = existing.map_or(HostRole::VoterCapable, |existing| existing.role);
+    let is_unchanged = |existing: &Host| {
         let Host {
-            name: known,
-            addresses: held,
-            peer: reached,
+            name: old_name,
+            addresses: old_addresses,
+            peer: old_peer,
             role: _,
             state,
             key: _,
@@ -356,10 +356,10 @@ pub(in crate::decide) fn enrol(
             switch: _,
             switched_at: _,
             exclusion: _,
-        } = before;
-        (known, held, reached, state) == (&name, &addresses, &peer, &HostState::Active)
+        } = existing;
+        (old_name, old_addresses, old_peer, state) == (&name, &addresses, &peer, &HostState::Active)
     };
-    if before.is_some_and(same) {
+    if existing.is_some_and(is_unchanged) {
         return Ok(Vec::new());
     }
     let addresses = addresses.into_iter().collect();
@@ -401,9 +401,9 @@ pub(in crate::decide) fn join(
         is_witness,
     } = joining;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
-    let allowed = model.join_tokens.usable(token, now)?.role;
+    let allowed_role = model.join_tokens.usable(token, now)?.role;
     let former = former_identity(model, &name, &addresses, peer);
-    let role = role_of_joiner(model, allowed, is_witness, former)?;
+    let role = role_of_joiner(model, allowed_role, is_witness, former)?;
     model.license.admit(
         model.hosts.members().count() - usize::from(former.is_some()),
         now.log,
@@ -468,21 +468,21 @@ pub(in crate::decide) fn join(
 fn former_identity(
     model: &Model,
     name: &Text,
-    proven: &BTreeSet<IpAddr>,
+    proven_addresses: &BTreeSet<IpAddr>,
     peer: SocketAddr,
 ) -> Option<HostId> {
-    let is_it = |(_, host): &(HostId, &Host)| {
+    let is_former_identity = |(_, host): &(HostId, &Host)| {
         let is_own = |address: &IpAddr| {
             special(*address).is_none() || host.peer.is_none_or(|address| address == peer)
         };
         host.name == *name
             && matches!(host.state, HostState::Inactive { .. })
-            && host.addresses.intersection(proven).any(is_own)
+            && host.addresses.intersection(proven_addresses).any(is_own)
     };
     model
         .hosts
         .others(HostId::default())
-        .find(is_it)
+        .find(is_former_identity)
         .map(|(id, _)| id)
 }
 
@@ -522,18 +522,18 @@ fn replace(
 /// voters includes a host with the CA's key, to which the witness can transfer the leadership.
 fn role_of_joiner(
     model: &Model,
-    allowed: HostRole,
+    allowed_role: HostRole,
     is_witness: bool,
     former: Option<HostId>,
 ) -> Result<HostRole, Rejection> {
     let refuse =
         |detail: RefusalText| Err(crate::decide::Refused::conflict("not_a_voter", detail).into());
-    let present = model
+    let existing_witness = model
         .hosts
         .members()
         .find(|member| member.role == HostRole::Witness && Some(member.host) != former);
-    match (allowed, is_witness, present) {
-        (HostRole::VoterCapable | HostRole::SensorOnly, false, _) => Ok(allowed),
+    match (allowed_role, is_witness, existing_witness) {
+        (HostRole::VoterCapable | HostRole::SensorOnly, false, _) => Ok(allowed_role),
         (HostRole::SensorOnly, true, _) => refuse(RefusalText::advised(
             "a witness votes, and this token is sensor-only",
             "make one without --role",
@@ -590,14 +590,14 @@ pub(super) fn released(model: &Model, addresses: &[IpAddr], now: Timestamp) -> V
     released.collect()
 }
 
-fn check(model: &Model, host: HostId, addresses: usize) -> Result<(), Rejection> {
+fn check(model: &Model, host: HostId, address_count: usize) -> Result<(), Rejection> {
     if host == HostId::default() {
         return Err(Rejection::UnknownHost { host });
     }
-    if addresses > MAX_ADDRESSES_OF_HOST {
+    if address_count > MAX_ADDRESSES_OF_HOST {
         return Err(Rejection::TooMany {
             field: "addresses",
-            count: addresses,
+            count: address_count,
             limit: MAX_ADDRESSES_OF_HOST,
         });
     }
@@ -652,8 +652,8 @@ pub(in crate::decide) fn announce_key(
 ) -> Result<Vec<Event>, Rejection> {
     let HostKeyAnnounced { host, key } = announced;
     is_member_itself(model, origin, host)?;
-    let known = model.hosts.member(host).and_then(|host| host.incarnation);
-    if known.is_some_and(|known| known != origin.incarnation) {
+    let known_incarnation = model.hosts.member(host).and_then(|host| host.incarnation);
+    if known_incarnation.is_some_and(|known_incarnation| known_incarnation != origin.incarnation) {
         return Err(Rejection::IncarnationMismatch { host });
     }
     if model.hosts.key(host) == Some(key) {
@@ -694,7 +694,7 @@ pub(in crate::decide) fn set_mode(
     }
     let is_same = match (model.hosts.exclusion(host), order.mode) {
         (None, EnforcementMode::Block) => true,
-        (Some(held), EnforcementMode::Watch) => held.note == order.note,
+        (Some(exclusion), EnforcementMode::Watch) => exclusion.note == order.note,
         (None, EnforcementMode::Watch) | (Some(_), EnforcementMode::Block) => false,
     };
     Ok(if is_same {
@@ -795,15 +795,15 @@ pub(in crate::decide) fn remove(
         };
         return Err(crate::decide::Refused::conflict("still_in_use", detail).into());
     }
-    let remains = |role| {
+    let has_other_host_with_role = |role| {
         model
             .hosts
             .others(host)
             .any(|(_, other)| other.role == role)
     };
     if model.hosts.member(host).is_some()
-        && remains(HostRole::Witness)
-        && !remains(HostRole::VoterCapable)
+        && has_other_host_with_role(HostRole::Witness)
+        && !has_other_host_with_role(HostRole::VoterCapable)
     {
         let detail =
             "a witness cannot lead a cluster alone; let another host join first".to_owned();

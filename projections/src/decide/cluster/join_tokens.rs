@@ -51,8 +51,8 @@ impl JoinToken {
     /// Whether the token has expired by the log's time or by the clock. A token with more than the
     /// maximum lifetime left was issued with a wrong clock, and counts as expired.
     pub fn has_expired(&self, now: Times) -> bool {
-        let left = self.expires.since(now.clock);
-        self.void_at <= now.log || left.is_zero() || left > LONGEST + CLOCK_TOLERANCE
+        let time_left = self.expires.since(now.clock);
+        self.void_at <= now.log || time_left.is_zero() || time_left > LONGEST + CLOCK_TOLERANCE
     }
 }
 
@@ -132,17 +132,19 @@ impl JoinTokens {
         token: JoinTokenId,
         now: Times,
     ) -> Result<JoinToken, Rejection> {
-        let held = self
+        let join_token = self
             .get(token)
             .ok_or(Rejection::UnknownJoinToken { token })?;
-        match held.state {
+        match join_token.state {
             JoinTokenState::Used { host } => Err(Rejection::JoinTokenUsed { token, host }),
             JoinTokenState::Revoked => Err(Rejection::JoinTokenRevoked { token }),
-            JoinTokenState::Open if held.has_expired(now) => Err(Rejection::JoinTokenExpired {
-                token,
-                expires: held.expires,
-            }),
-            JoinTokenState::Open => Ok(held),
+            JoinTokenState::Open if join_token.has_expired(now) => {
+                Err(Rejection::JoinTokenExpired {
+                    token,
+                    expires: join_token.expires,
+                })
+            }
+            JoinTokenState::Open => Ok(join_token),
         }
     }
 }
@@ -186,12 +188,12 @@ pub(in crate::decide) fn issue(
             limit: MAX_JOIN_TOKENS,
         });
     }
-    let from = if now.is_log_ahead() {
+    let valid_from = if now.is_log_ahead() {
         now.clock
     } else {
         now.log
     };
-    let expires = from.after(Duration::from_secs(seconds));
+    let expires = valid_from.after(Duration::from_secs(seconds));
     let issued = JoinTokenIssued {
         token,
         verifier,
@@ -208,7 +210,11 @@ pub(in crate::decide) fn revoke(
     revoked: JoinTokenRevoked,
 ) -> Result<Vec<Event>, Rejection> {
     let token = revoked.token;
-    match model.join_tokens.get(token).map(|held| held.state) {
+    match model
+        .join_tokens
+        .get(token)
+        .map(|join_token| join_token.state)
+    {
         None => Err(Rejection::UnknownJoinToken { token }),
         Some(JoinTokenState::Used { host }) => Err(Rejection::JoinTokenUsed { token, host }),
         Some(JoinTokenState::Revoked) => Ok(Vec::new()),

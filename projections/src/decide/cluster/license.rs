@@ -117,12 +117,14 @@ impl Licensing {
     /// Decides on a new licence or a removal. Only `file` and `forced` are read from the request.
     pub(in crate::decide) fn decide(
         &self,
-        wanted: LicenseEvent,
+        requested: LicenseEvent,
         by: Actor,
         now: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        match wanted {
-            LicenseEvent::Applied(wanted) => Ok(self.apply(LicenseApplied { by, ..wanted }, now)?),
+        match requested {
+            LicenseEvent::Applied(requested) => {
+                Ok(self.apply(LicenseApplied { by, ..requested }, now)?)
+            }
             LicenseEvent::Removed(_) => {
                 let key = self
                     .current()
@@ -158,8 +160,12 @@ impl Licensing {
 
     /// Decides on a new licence. A limit below the current number of hosts is accepted, and removes
     /// none of them.
-    fn apply(&self, wanted: LicenseApplied, now: Timestamp) -> Result<Vec<Event>, LicenseRefused> {
-        let (file, terms) = self.verify(&wanted.file)?;
+    fn apply(
+        &self,
+        requested: LicenseApplied,
+        now: Timestamp,
+    ) -> Result<Vec<Event>, LicenseRefused> {
+        let (file, terms) = self.verify(&requested.file)?;
         if terms.expires_at <= now {
             return Err(LicenseRefused::Expired(terms.expires_at));
         }
@@ -170,11 +176,11 @@ impl Licensing {
         if current == Some(&terms) {
             return Ok(Vec::new());
         }
-        let newer = current
+        let newer_issued_at = current
             .map(|current| current.issued_at)
             .filter(|current| terms.issued_at < *current);
-        if !wanted.forced
-            && let Some(current) = newer
+        if !requested.forced
+            && let Some(current) = newer_issued_at
         {
             return Err(LicenseRefused::Older {
                 issued_at: terms.issued_at,
@@ -182,13 +188,13 @@ impl Licensing {
             });
         }
         let file = file.to_string();
-        let forced = newer.is_some();
+        let forced = newer_issued_at.is_some();
         Ok(vec![
             LicenseApplied {
                 terms,
                 file,
                 forced,
-                by: wanted.by,
+                by: requested.by,
             }
             .into(),
         ])

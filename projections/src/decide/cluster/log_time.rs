@@ -74,15 +74,15 @@ impl LogTime {
 
     /// Adjusts the end times in a decision's events, so that the requested durations hold in real
     /// time.
-    pub(in crate::decide) fn fit(self, events: &mut [Event], asked: &CommandBody, now: Times) {
+    pub(in crate::decide) fn fit(self, events: &mut [Event], command: &CommandBody, now: Times) {
         if self.ahead.is_none() || !now.is_log_ahead() {
             return;
         }
-        let is_date = |end| matches!(asked, CommandBody::ListNetworks { items, .. } if items.iter().any(|item| item.expiry == Expiry::At(end)));
+        let is_absolute_date = |end| matches!(command, CommandBody::ListNetworks { items, .. } if items.iter().any(|item| item.expiry == Expiry::At(end)));
         for end in events
             .iter_mut()
             .filter_map(end_of)
-            .filter(|end| now.log < **end && !is_date(**end))
+            .filter(|end| now.log < **end && !is_absolute_date(**end))
         {
             *end = now.log_at(now.clock.after(end.since(now.log)));
         }

@@ -53,16 +53,16 @@ impl States {
             .0
             .get(&chapter)?
             .values()
-            .filter(|(candidate, _)| *candidate == form)
+            .filter(|(announced_form, _)| *announced_form == form)
         {
             *votes.entry(*hash).or_default() += 1;
         }
-        let most = votes
+        let max_votes = votes
             .values()
             .copied()
             .max()
-            .filter(|most| at_least <= *most)?;
-        votes.retain(|_, count| *count == most);
+            .filter(|max_votes| at_least <= *max_votes)?;
+        votes.retain(|_, count| *count == max_votes);
         let (hash, _) = votes.pop_first()?;
         votes.is_empty().then_some(hash)
     }

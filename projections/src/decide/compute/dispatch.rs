@@ -13,7 +13,7 @@ use crate::decide::{Command, Model, Refused, Rejection, Rights, Times};
 pub(in crate::decide) fn decide(
     model: &Model,
     command: &Command,
-    asked: ComputeCommand,
+    compute_command: ComputeCommand,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
     let credential = command.by.credential.as_ref();
@@ -23,7 +23,7 @@ pub(in crate::decide) fn decide(
             .rights(&model.sessions, credential, now.clock)
     });
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
-    let keeps_settings = keeps_settings(&asked);
+    let keeps_settings = keeps_settings(&compute_command);
     let rules = Rules {
         model,
         compute: &model.compute,
@@ -34,18 +34,21 @@ pub(in crate::decide) fn decide(
         probed: &[],
     };
     let is_report = matches!(
-        asked,
+        compute_command,
         ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_)
     );
     let is_resumption = matches!(
-        asked,
+        compute_command,
         ComputeCommand::Customer {
             command: CustomerCommand::Resume,
             ..
         }
     );
-    let is_trial = matches!(asked, ComputeCommand::Remote(RemoteCommand::TryImport(_)));
-    let mut events = dispatch(&rules, asked)?;
+    let is_trial = matches!(
+        compute_command,
+        ComputeCommand::Remote(RemoteCommand::TryImport(_))
+    );
+    let mut events = dispatch(&rules, compute_command)?;
     if is_report {
         // A takeover or failback of a suspended customer's server completes, but leaves it stopped.
         let is_start = |event: &Event| event.kind() == log_format::event::Kind::ServerPowerSet;
@@ -69,23 +72,23 @@ pub(in crate::decide) fn decide(
     Ok(events)
 }
 
-const fn keeps_settings(asked: &ComputeCommand) -> bool {
+const fn keeps_settings(command: &ComputeCommand) -> bool {
     matches!(
-        asked,
+        command,
         ComputeCommand::Remote(RemoteCommand::KeepSettings(_))
     )
 }
 
 fn dispatch_probed(rules: &Rules<'_>, Probed { claim, answers }: Probed) -> Decided {
-    let asked = ComputeCommand::from(claim);
-    let keeps_settings = keeps_settings(&asked);
+    let command = ComputeCommand::from(claim);
+    let keeps_settings = keeps_settings(&command);
     let rules = Rules {
         rights: rules.rights.clone(),
         keeps_settings,
         probed: &answers,
         ..*rules
     };
-    let events = dispatch(&rules, asked)?;
+    let events = dispatch(&rules, command)?;
     events
         .iter()
         .try_for_each(|event| rules.require_probes_for(event))?;
@@ -99,17 +102,17 @@ fn require_host(rules: &Rules<'_>) -> Result<(), Refused> {
     )
 }
 
-fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
-    match asked {
+fn dispatch(rules: &Rules<'_>, command: ComputeCommand) -> Decided {
+    match command {
         ComputeCommand::Report(report) => require_host(rules).map(|()| rules.report(report)),
         ComputeCommand::Customer {
             name: customer,
-            command: asked,
-        } => rules.decide_for_customer(customer, asked),
+            command,
+        } => rules.decide_for_customer(customer, command),
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => {
             rules.set_network_offer(&name, offer)
         }
-        ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
+        ComputeCommand::Remote(command) => dispatch_remote(rules, command),
         ComputeCommand::RemoteReport(report) => dispatch_remote_report(rules, report),
         ComputeCommand::MakePool {
             host,
@@ -126,10 +129,10 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::SetOverbooking { percent } => rules.set_overbooking(percent),
         ComputeCommand::AddNetwork {
             network: new,
-            services: uses,
+            services,
             policy,
-        } => rules.add_network(new, uses, policy, <_>::default()),
-        ComputeCommand::Routing(asked) => dispatch_routing(rules, asked),
+        } => rules.add_network(new, services, policy, <_>::default()),
+        ComputeCommand::Routing(command) => dispatch_routing(rules, command),
         ComputeCommand::ChangeNetwork {
             name,
             change,
@@ -158,10 +161,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Replicate(server) => rules.copy_now(server, false),
         ComputeCommand::BackUp(server) => rules.copy_now(server, true),
         ComputeCommand::Enter { server, access } => rules.enter(server, access),
-        ComputeCommand::TestCall {
-            server,
-            command: asked,
-        } => rules.decide_test_call(server, asked),
+        ComputeCommand::TestCall { server, command } => rules.decide_test_call(server, command),
         ComputeCommand::Restart(server) => rules.restart(server),
         ComputeCommand::Snapshot { server, label } => rules.take_snapshot(server, label),
         ComputeCommand::RemoveSnapshot { server, label } => rules.remove_snapshot(server, &label),
@@ -229,8 +229,8 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         }
         ComputeCommand::RestoreTest(point) => rules.restore_test(point),
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
-        ComputeCommand::Batch(asked) => rules.decide_for_batch(asked),
-        ComputeCommand::Certificate(asked) => rules.decide_for_certificate(asked),
+        ComputeCommand::Batch(command) => rules.decide_for_batch(command),
+        ComputeCommand::Certificate(command) => rules.decide_for_certificate(command),
         ComputeCommand::Cancel(task) => rules.cancel(task),
         ComputeCommand::DefineSchedule(definition) => rules.define_schedule(definition),
         ComputeCommand::WhenIdle {
@@ -256,8 +256,8 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
     }
 }
 
-fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
-    match asked {
+fn dispatch_routing(rules: &Rules<'_>, command: RoutingCommand) -> Decided {
+    match command {
         RoutingCommand::AddNetwork {
             network,
             services,
@@ -298,8 +298,8 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
     }
 }
 
-fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
-    match asked {
+fn dispatch_remote(rules: &Rules<'_>, command: RemoteCommand) -> Decided {
+    match command {
         RemoteCommand::Import(retired) => match retired {},
         RemoteCommand::ImportCopy(new) | RemoteCommand::TryImport(new) => rules.import(*new),
         RemoteCommand::RestoreInto(new) => rules.restore(new),
@@ -359,9 +359,9 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
         RemoteCommand::RemoveSite { name, with_points } => rules.remove_site(&name, with_points),
         RemoteCommand::MapNetwork {
             source: site,
-            network: theirs,
-            local_network: candidate,
-        } => rules.map_network(&site, &theirs, candidate.as_deref()),
+            network: source_network,
+            local_network,
+        } => rules.map_network(&site, &source_network, local_network.as_deref()),
         RemoteCommand::TakeOver { server, point } => rules.take_over_from_source(server, point),
         RemoteCommand::FailBack(server) => rules.fail_back_from_site(server, None),
         RemoteCommand::FailBackTo { server, host: to } => {

@@ -175,13 +175,16 @@ impl<'a> Rules<'a> {
         });
         leftovers.sort();
         leftovers.dedup();
-        let noted = |some: &[Leftover]| {
+        let to_event = |chunk: &[Leftover]| {
             LeftoversNoted {
                 task,
-                leftovers: some.to_vec(),
+                leftovers: chunk.to_vec(),
             }
             .into()
         };
-        leftovers.chunks(LeftoversNoted::MAX).map(noted).collect()
+        leftovers
+            .chunks(LeftoversNoted::MAX)
+            .map(to_event)
+            .collect()
     }
 }

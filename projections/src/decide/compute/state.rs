@@ -580,13 +580,13 @@ impl Compute {
     /// The host that has to remove an old volume of a task's server before the task can go on. The
     /// task's transfer would show that host a later epoch, after which it refuses the removal.
     pub fn host_with_blocking_leftover(&self, task: &Task) -> Option<HostId> {
-        let other = match (&task.work, task.step()) {
+        let destination = match (&task.work, task.step()) {
             (TaskKind::Rollback { from, .. }, Some(Step::Send)) => from,
             _ if task.is_failback_to_another_host() => &task.at,
             _ => task.work.target()?,
         };
         let server = task.server()?;
-        let host = other.host;
+        let host = destination.host;
         let is_in_the_way = |leftover: &Leftover| {
             (leftover.server, leftover.place.host) == (server, host)
                 && !matches!(
@@ -725,7 +725,7 @@ impl Compute {
                 "sites",
                 self.sites()
                     .filter_map(|state| state.site.policy())
-                    .any(|customer_limits| customer_limits.customer == customer),
+                    .any(|policy| policy.customer == customer),
             ),
         ];
         uses.into_iter()

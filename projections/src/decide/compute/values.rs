@@ -22,9 +22,9 @@ const LONGEST_PATH: usize = 255;
 /// Allows only a-z, 0-9 and hyphens, because names become host names and parts of URLs.
 pub(super) fn check_name(field: &'static str, name: &str) -> Result<(), Refused> {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
-    let has_form =
+    let is_well_formed =
         name.starts_with(is_plain) && name.chars().all(|next| is_plain(next) || next == '-');
-    if has_form && name.len() <= LONGEST_NAME {
+    if is_well_formed && name.len() <= LONGEST_NAME {
         return Ok(());
     }
     let advice =
@@ -74,16 +74,16 @@ pub(super) fn checked_grace(seconds: u32) -> Result<u32, Refused> {
 pub(super) fn check_range(
     field: &'static str,
     number: u32,
-    least: u32,
-    most: u32,
+    min: u32,
+    max: u32,
 ) -> Result<u32, Refused> {
-    if (least..=most).contains(&number) {
+    if (min..=max).contains(&number) {
         return Ok(number);
     }
     Err(Refused::invalid(
         field,
         &number.to_string(),
-        format!("is out of range; use {least} to {most}"),
+        format!("is out of range; use {min} to {max}"),
     ))
 }
 
@@ -109,10 +109,10 @@ pub(super) const NO_CYCLE: &str =
     "is not a valid interval; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
 
 pub(super) fn check_cycle(field: &'static str, minutes: u16) -> Result<(), Refused> {
-    let shown = || ReplicationInterval::Minutes(minutes).to_string();
+    let interval_text = || ReplicationInterval::Minutes(minutes).to_string();
     if CYCLES.contains(&minutes) {
         Ok(())
     } else {
-        Err(Refused::invalid(field, &shown(), NO_CYCLE))
+        Err(Refused::invalid(field, &interval_text(), NO_CYCLE))
     }
 }

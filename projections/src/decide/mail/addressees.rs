@@ -77,10 +77,12 @@ impl Mail {
             .failed()
             .filter(|message| !message.is_for_customer)
             .map(|message| message.due);
-        let put_off = queue
+        let deferred = queue
             .waiting()
             .filter(|message| !message.is_for_customer && message.error.is_some());
-        let failed_at = failed.chain(put_off.map(|message| message.queued_at)).max();
+        let failed_at = failed
+            .chain(deferred.map(|message| message.queued_at))
+            .max();
         self.accepted_at.filter(|at| failed_at < Some(*at))
     }
 
@@ -135,12 +137,12 @@ impl Mail {
         if !self.notifications.is_enabled {
             return Vec::new();
         }
-        let has_left = |user: &User| self.alert_choices.get(&user.id) == Some(&false);
+        let has_opted_out = |user: &User| self.alert_choices.get(&user.id) == Some(&false);
         let listed = self
             .notifications
             .recipients
             .iter()
-            .filter(|listed| !accounts.user_by_email(listed).is_some_and(has_left));
+            .filter(|listed| !accounts.user_by_email(listed).is_some_and(has_opted_out));
         let choosers = self
             .alert_choices
             .keys()
@@ -155,12 +157,12 @@ impl Mail {
             .take(rules::MAX_SUBSCRIBERS)
             .map(|user| &user.profile.email);
         // An address that is written in two ways gets one mail.
-        let all = BTreeMap::from_iter(
+        let by_plain_address = BTreeMap::from_iter(
             users
                 .chain(listed)
                 .map(|address| (plain_email(address), address)),
         );
-        all.into_values().cloned().collect()
+        by_plain_address.into_values().cloned().collect()
     }
 
     /// One mail about the entry's first event for each affected customer whose users have chosen
@@ -185,7 +187,7 @@ impl Mail {
             .filter_map(|(id, _)| accounts.user(*id))
             .filter(|user| user.is_active() && user.has_used_address);
         for user in users {
-            let may_know = |customer: &&String| {
+            let may_be_told = |customer: &&String| {
                 concerns(customer)
                     && accounts
                         .rights_of(user, None)
@@ -194,7 +196,7 @@ impl Mail {
             };
             for customer in rate_limited_customers(&user.profile.customers)
                 .iter()
-                .filter(may_know)
+                .filter(may_be_told)
             {
                 by_customer
                     .entry(customer)
@@ -245,12 +247,13 @@ impl Model {
     ) -> Option<MessagesQueued> {
         let outage = &ended.outage;
         let customer = ended.outage.subject.customer.as_str();
-        let is_told = outage.is_observed && !outage.cause.is_planned() && outage.from < ended.until;
+        let is_reportable =
+            outage.is_observed && !outage.cause.is_planned() && outage.from < ended.until;
         let is_held_back = outage.cause != OutageCause::HostDown
             && self.mail.alerts.is_rate_limited(customer, now);
-        (is_told && !is_held_back).then(|| {
+        (is_reportable && !is_held_back).then(|| {
             self.mail
-                .mails_for_customers(&self.accounts, |mail| mail == customer)
+                .mails_for_customers(&self.accounts, |other_customer| other_customer == customer)
                 .pop()
         })?
     }

@@ -95,9 +95,9 @@ impl Alerts {
     /// sent now, or its remedy has changed.
     pub fn is_unrecorded(&self, alert: &Alert, now: Timestamp) -> bool {
         // After the next boot, another disk may have the name of a missing disk.
-        let lacks_disk = |other_alert: &Alert| {
-            AlertKind::of(other_alert) == Some(AlertKind::PoolDiskFailing)
-                && other_alert.text.ends_with(MISSING_DISK)
+        let lacks_disk = |alert: &Alert| {
+            AlertKind::of(alert) == Some(AlertKind::PoolDiskFailing)
+                && alert.text.ends_with(MISSING_DISK)
         };
         self.get(&alert.id).is_none_or(|open| {
             (open.is_unnotified && !self.is_held_back(&open.alert, now))
@@ -127,7 +127,7 @@ impl Alerts {
         // nothing.
         AlertKind::of(alert) == Some(AlertKind::TollFraud)
             || self.silenced_until(&alert.id, now).is_some()
-            || customer_of(alert).is_some_and(|candidate| self.is_rate_limited(candidate, now))
+            || customer_of(alert).is_some_and(|customer| self.is_rate_limited(customer, now))
     }
 
     pub(super) fn count_mail<'a>(
@@ -186,7 +186,7 @@ impl Alerts {
 
     pub(super) fn apply_dismissed(&mut self, dismissed: &AlertDismissed, at: Timestamp) {
         self.dismissals
-            .retain(|_, then| at.since(*then) < FRAUD_LASTS.max(DISMISSAL_LASTS));
+            .retain(|_, dismissed_at| at.since(*dismissed_at) < FRAUD_LASTS.max(DISMISSAL_LASTS));
         self.dismissals.insert(dismissed.alert.clone(), at);
     }
 
@@ -223,11 +223,11 @@ pub(super) fn raise(
             && may_report(model, host, alert);
         is_own && known.is_unrecorded(alert, now) && ids.insert(alert.id.clone())
     });
-    let of_host = known
+    let open_of_host = known
         .open()
         .filter(|open| open.alert.reporter == Some(host))
         .count();
-    let own_room = if alerts.iter().any(|alert| alert.reporter.is_some()) {
+    let host_limit = if alerts.iter().any(|alert| alert.reporter.is_some()) {
         MAX_OPEN_ALERTS / 4
     } else {
         usize::MAX
@@ -235,7 +235,7 @@ pub(super) fn raise(
     alerts.truncate(
         MAX_OPEN_ALERTS
             .saturating_sub(known.open.len())
-            .min(own_room.saturating_sub(of_host)),
+            .min(host_limit.saturating_sub(open_of_host)),
     );
     for alert in &mut alerts {
         alert.since = known
@@ -246,9 +246,9 @@ pub(super) fn raise(
 }
 
 /// Ends each of these alerts that is open and that the host may end.
-pub(super) fn end(model: &Model, host: HostId, asked: &[Alert], now: Timestamp) -> Vec<Event> {
+pub(super) fn end(model: &Model, host: HostId, requested: &[Alert], now: Timestamp) -> Vec<Event> {
     let known = &model.mail.alerts;
-    let ids = BTreeSet::from_iter(asked.iter().map(|alert| alert.id.as_str()));
+    let ids = BTreeSet::from_iter(requested.iter().map(|alert| alert.id.as_str()));
     let open = ids
         .into_iter()
         .filter_map(|id| known.get(id))
@@ -379,9 +379,9 @@ fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<Me
     };
     let is_posted = |alert: &Alert| !is_beginning || !is_of_test(alert);
     let posted = (0..).zip(alerts).filter(|(_, alert)| is_posted(alert));
-    let topics = Vec::from_iter(posted.map(|(place, _)| Topic::Alerts {
+    let topics = Vec::from_iter(posted.map(|(index, _)| Topic::Alerts {
         ordinal: 0,
-        place: Some(place),
+        place: Some(index),
     }));
     if !topics.is_empty() && !model.settings.webhook.is_empty() {
         queued.push(MessagesQueued {

@@ -105,18 +105,20 @@ impl Calendar {
     /// The first moment of a day. It is found by searching, since some zones skip or repeat
     /// midnight.
     pub fn start_of(self, day: Day) -> Timestamp {
-        let early = Timestamp::from_seconds(u64::from(day.before(1).0) * SECONDS_A_DAY);
-        let mut moments = (0..2 * 96).map(|quarters| early.after(QUARTER_HOUR * quarters));
-        moments.find(|at| day <= self.day_of(*at)).unwrap_or(early)
+        let day_before = Timestamp::from_seconds(u64::from(day.before(1).0) * SECONDS_A_DAY);
+        let mut moments = (0..2 * 96).map(|quarters| day_before.after(QUARTER_HOUR * quarters));
+        moments
+            .find(|at| day <= self.day_of(*at))
+            .unwrap_or(day_before)
     }
 
     /// The first moment at which local time shows this minute of the day. If a clock change skips
     /// the minute, it is the end of that gap. No zone has skipped more than a day.
     pub fn minute_of(self, day: Day, minute: u16) -> Timestamp {
         let midnight = day.date().and_time(NaiveTime::MIN);
-        let mut shown =
+        let mut local_times =
             (0..=1_440).map(|later| midnight + TimeDelta::minutes(i64::from(minute) + later));
-        let first = shown.find_map(|local| self.0.from_local_datetime(&local).earliest());
+        let first = local_times.find_map(|local| self.0.from_local_datetime(&local).earliest());
         Timestamp::from_seconds(
             first
                 .and_then(|at| u64::try_from(at.timestamp()).ok())
@@ -205,7 +207,7 @@ mod tests {
             Day::parse("2026-03-29").unwrap().describe(),
             "Sunday, 29 March 2026"
         );
-        for wrong in [
+        for invalid_date in [
             "2026-02-30",
             "2026-3-9",
             "1969-12-31",
@@ -213,7 +215,7 @@ mod tests {
             "yesterday",
             "",
         ] {
-            assert_eq!(Day::parse(wrong), None, "{wrong}");
+            assert_eq!(Day::parse(invalid_date), None, "{invalid_date}");
         }
     }
 }

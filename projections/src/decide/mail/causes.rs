@@ -19,7 +19,7 @@ use crate::incidents::{incident, is_account_fraud, is_unblocked_guessing};
 /// Appends the messages that a decision causes.
 pub(in crate::decide) fn queue_messages(
     model: &Model,
-    asked: &CommandBody,
+    command: &CommandBody,
     events: &mut Vec<Event>,
     at: Timestamp,
 ) {
@@ -39,7 +39,7 @@ pub(in crate::decide) fn queue_messages(
             to: Addressees::Webhook,
         });
     }
-    if mail.is_notifying() && matches!(asked, CommandBody::Observe(_)) {
+    if mail.is_notifying() && matches!(command, CommandBody::Observe(_)) {
         queued.extend(
             match events
                 .first()
@@ -60,7 +60,7 @@ pub(in crate::decide) fn queue_messages(
     if mail.server.is_some()
         && let Some((topic, addresses)) = events
             .first()
-            .and_then(|first| account_mail(model, asked, first))
+            .and_then(|first| account_mail(model, command, first))
     {
         queued.push(MessagesQueued {
             topics: vec![topic],
@@ -180,9 +180,9 @@ fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Opti
 
 /// One mail for each new block, or else one for the attack, within the rate limits.
 fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
-    let left = Some(model.mail.attack_mails_left(at)).filter(|left| *left > 0)?;
+    let mails_left = Some(model.mail.attack_mails_left(at)).filter(|mails_left| *mails_left > 0)?;
     // If a source is already blocked, a mail about it was due when that block began.
-    let is_known = |source| {
+    let is_already_blocked = |source| {
         matches!(
             model.verdict(source, at),
             Verdict::Blocked { .. } | Verdict::Denied { .. }
@@ -203,13 +203,13 @@ fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<Messag
             causes.push((0, attack.victim));
         }
     }
-    causes.retain(|(_, group)| !is_known(*group) && !model.mail.was_mailed(*group, at));
-    let topics: Vec<Topic> = (1..=left)
+    causes.retain(|(_, group)| !is_already_blocked(*group) && !model.mail.was_mailed(*group, at));
+    let topics: Vec<Topic> = (1..=mails_left)
         .zip(causes)
         .map(|(count, (ordinal, group))| Topic::Attack {
             ordinal,
             group,
-            is_last: count == left,
+            is_last: count == mails_left,
         })
         .collect();
     let addresses =
@@ -239,15 +239,19 @@ pub(super) fn blocked_attacker(event: &Event) -> Option<IpAddr> {
 
 /// The mail about a user's own account. No setting turns these off, since an attacker who has taken
 /// over the account would do that first.
-fn account_mail(model: &Model, asked: &CommandBody, first: &Event) -> Option<(Topic, Vec<String>)> {
+fn account_mail(
+    model: &Model,
+    command: &CommandBody,
+    first_event: &Event,
+) -> Option<(Topic, Vec<String>)> {
     let to = |user: &Person| vec![user.email.clone()];
-    if let Event::Mail(event) = first
+    if let Event::Mail(event) = first_event
         && let MailEvent::LoginOrdered(ordered) = &**event
     {
         let key = ordered.link.as_ref().map(|link| link.key);
         return Some((Topic::Login { ordinal: 0, key }, to(&ordered.user)));
     }
-    let (Event::Account(event), CommandBody::Account(asked)) = (first, asked) else {
+    let (Event::Account(event), CommandBody::Account(command)) = (first_event, command) else {
         return None;
     };
     let had_password = |user: &Person| {
@@ -256,7 +260,7 @@ fn account_mail(model: &Model, asked: &CommandBody, first: &Event) -> Option<(To
             .user(user.id)
             .is_some_and(|user| user.password.is_some())
     };
-    let addresses = match (&**event, &**asked) {
+    let addresses = match (&**event, &**command) {
         (AccountEvent::ApiTokenCreated(created), _) => {
             return Some((Topic::TokenCreated { ordinal: 0 }, to(&created.user)));
         }
@@ -271,8 +275,8 @@ fn account_mail(model: &Model, asked: &CommandBody, first: &Event) -> Option<(To
         {
             to(&signed.user)
         }
-        (AccountEvent::ApiTokensRevoked(revoked), AccountEvent::ApiTokensRevoked(all))
-            if all.tokens.is_empty() =>
+        (AccountEvent::ApiTokensRevoked(revoked), AccountEvent::ApiTokensRevoked(request))
+            if request.tokens.is_empty() =>
         {
             to(&revoked.user)
         }

@@ -96,14 +96,14 @@ impl Mail {
         }
         let Day(last_summary) = self.last_summary_due(at);
         for customer in rate_limited_customers(customers) {
-            let new = || Subscription {
+            let new_subscription = || Subscription {
                 last_summary,
                 ..Subscription::default()
             };
             self.subscriptions
                 .0
                 .entry(customer.clone())
-                .or_insert_with(new)
+                .or_insert_with(new_subscription)
                 .users
                 .insert(user);
         }
@@ -152,8 +152,8 @@ impl Mail {
         wants: fn(MailChoice) -> bool,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let has_room = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
-        if !has_room || !self.is_notifying() {
+        let has_queue_space = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
+        if !has_queue_space || !self.is_notifying() {
             return None;
         }
         let subscription = self.subscriptions.0.get(customer)?;
@@ -168,14 +168,14 @@ impl Mail {
             .users
             .iter()
             .filter(|id| self.choices.get(id).copied().is_some_and(wants));
-        let today = subscription
+        let mails_today = subscription
             .attacks
             .iter()
             .filter(|(at, _)| now.since(*at) < DAY)
             .count();
         let users = chosen
             .filter_map(|id| accounts.user(*id))
-            .filter(|user| user.has_used_address || today < MAX_TO_UNUSED_ADDRESS)
+            .filter(|user| user.has_used_address || mails_today < MAX_TO_UNUSED_ADDRESS)
             .filter(may_know);
         let addresses = Vec::from_iter(
             users
@@ -208,10 +208,10 @@ pub(super) fn attack_mail(
     } else {
         attack.victim
     };
-    let within = |time: Duration| {
+    let within = |window: Duration| {
         mailed
             .iter()
-            .filter(move |(mailed_at, _)| at.since(*mailed_at) < time)
+            .filter(move |(mailed_at, _)| at.since(*mailed_at) < window)
     };
     let is_unrecorded = is_reblocked
         || (!model.verdict(attack.source, at).drops()
@@ -219,7 +219,7 @@ pub(super) fn attack_mail(
     if !is_unrecorded
         || RATE_LIMITS
             .iter()
-            .any(|(most, time)| *most <= within(*time).count())
+            .any(|(max_mails, window)| *max_mails <= within(*window).count())
     {
         return None;
     }

@@ -422,8 +422,8 @@ impl Outbox {
             at,
         );
         let queue = self.queue_mut(channel);
-        let asked = at.after(Duration::from_secs(seconds.into()).min(MAX_DEFERRAL));
-        queue.paused_until = queue.paused_until.max(asked);
+        let requested_until = at.after(Duration::from_secs(seconds.into()).min(MAX_DEFERRAL));
+        queue.paused_until = queue.paused_until.max(requested_until);
     }
 
     pub(super) fn end_retry_delays(&mut self, channel: Channel, at: Timestamp) {
@@ -437,7 +437,7 @@ impl Outbox {
                 .failed
                 .len()
                 .min(MAX_WAITING.saturating_sub(queue.waiting.len()));
-            let again = queue.failed.drain(..count).map(|old| {
+            let requeued = queue.failed.drain(..count).map(|old| {
                 (
                     old.number,
                     Message {
@@ -446,7 +446,7 @@ impl Outbox {
                     },
                 )
             });
-            queue.waiting.extend(again);
+            queue.waiting.extend(requeued);
             queue.end_retry_delays(at);
         }
     }
@@ -472,8 +472,8 @@ impl Outbox {
             ..
         } in [&mut self.mail, &mut self.webhook]
         {
-            let all = waiting.values_mut().chain(failed).chain(sent);
-            for message in all.filter(|message| message.index <= last) {
+            let messages = waiting.values_mut().chain(failed).chain(sent);
+            for message in messages.filter(|message| message.index <= last) {
                 message.topic.forget_attacker();
             }
         }
@@ -495,8 +495,8 @@ impl Outbox {
     }
 }
 
-fn push_bounded(latest: &mut VecDeque<Message>, message: Message, most: usize) {
-    if most <= latest.len() {
+fn push_bounded(latest: &mut VecDeque<Message>, message: Message, capacity: usize) {
+    if capacity <= latest.len() {
         latest.pop_front();
     }
     latest.push_back(message);

@@ -85,36 +85,37 @@ impl Mail {
         address: &str,
         now: Timestamp,
     ) -> Result<(), Refused> {
-        let none = CustomerMails::default();
+        let empty = CustomerMails::default();
         let today = if self.customer_mails.day == day_of(now) {
             &self.customer_mails
         } else {
-            &none
+            &empty
         };
         let Some((count, customer)) = today.least_used_customer(user) else {
             return Ok(());
         };
-        let of_customer = MAILS_PER_CUSTOMER + MAILS_PER_USER * accounts.member_count(customer);
-        let (of_address, of_customer) = if user.has_used_address && user.profile.email == address {
-            (MAX_TO_USED_ADDRESS, 2 * of_customer)
-        } else {
-            (MAX_TO_UNUSED_ADDRESS, of_customer)
-        };
+        let customer_limit = MAILS_PER_CUSTOMER + MAILS_PER_USER * accounts.member_count(customer);
+        let (address_limit, customer_limit) =
+            if user.has_used_address && user.profile.email == address {
+                (MAX_TO_USED_ADDRESS, 2 * customer_limit)
+            } else {
+                (MAX_TO_UNUSED_ADDRESS, customer_limit)
+            };
         let waiting = self.outbox.queue(Channel::Mail).waiting().len();
         // A busy customer is stopped sooner, which leaves space in the queue for the quiet ones.
         let is_crowded = waiting + count.min(waiting) >= MAX_WAITING_FOR_CUSTOMERS;
         let reason = if today
             .by_address
             .get(address)
-            .is_some_and(|sent| of_address <= *sent)
+            .is_some_and(|sent| address_limit <= *sent)
         {
             format!(
-                "{} has had its {of_address} mails of today; try again tomorrow",
+                "{} has had its {address_limit} mails of today; try again tomorrow",
                 quoted(address)
             )
-        } else if of_customer <= count {
+        } else if customer_limit <= count {
             format!(
-                "the customer {customer} has had its {of_customer} mails of today; try again tomorrow"
+                "the customer {customer} has had its {customer_limit} mails of today; try again tomorrow"
             )
         } else if is_crowded || !today.can_count(address) {
             "customers have caused too many mails; try again later".to_owned()

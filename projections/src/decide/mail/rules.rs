@@ -23,7 +23,7 @@ pub(super) const MAX_SUBSCRIBERS: usize = 200;
 pub(in crate::decide) fn decide(
     model: &Model,
     command: &Command,
-    wanted: MailEvent,
+    requested: MailEvent,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
     let credential = command.by.credential.as_ref();
@@ -42,7 +42,7 @@ pub(in crate::decide) fn decide(
         ))?;
         Ok::<_, Refused>(mail.outbox.waiting(attempt.message))
     };
-    let decided: Option<Event> = match wanted {
+    let decided: Option<Event> = match requested {
         MailEvent::ServerSet(MailServerSet { after, before: _ }) => {
             rights.require(Privilege::MailEdit)?;
             let before = mail.server.clone();
@@ -211,12 +211,13 @@ fn choose_alerts(
 fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
     let customers = crate::decide::rate_limited_customers(&user.profile.customers);
-    if let Some(full) = customers
+    if let Some(full_customer) = customers
         .iter()
         .find(|name| model.mail.subscriptions.others(name, user.id) >= MAX_OF_CUSTOMER)
     {
-        let detail =
-            format!("{MAX_OF_CUSTOMER} users of {full} get notifications, which is the limit");
+        let detail = format!(
+            "{MAX_OF_CUSTOMER} users of {full_customer} get notifications, which is the limit"
+        );
         return Err(Refused::conflict("list_full", detail));
     }
     let chosen = model

@@ -73,7 +73,7 @@ pub(super) fn checked_server(
     oauth
         .iter()
         .try_for_each(|oauth| check_oauth(oauth, user))?;
-    let same =
+    let before_if_same_server =
         before.filter(|before| (&before.host, before.port, &before.oauth) == (host, *port, oauth));
     let is_plain = |encryption| encryption == Encryption::None;
     let is_as_safe =
@@ -82,7 +82,7 @@ pub(super) fn checked_server(
     // there.
     if password.is_some()
         && before.is_some_and(|old| old.password == *password)
-        && !same.is_some_and(is_as_safe)
+        && !before_if_same_server.is_some_and(is_as_safe)
     {
         let advice =
             "would get the stored password in another way than before; give the password again";
@@ -91,7 +91,9 @@ pub(super) fn checked_server(
     let is_at_shell = by
         .credential
         .is_none_or(|credential| credential.kind == CredentialKind::LocalToken);
-    server.may_be_inside = is_at_shell || same.is_some_and(|same| same.may_be_inside);
+    server.may_be_inside = is_at_shell
+        || before_if_same_server
+            .is_some_and(|before_if_same_server| before_if_same_server.may_be_inside);
     Ok(server)
 }
 

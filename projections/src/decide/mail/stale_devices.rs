@@ -55,8 +55,8 @@ impl Mail {
         let Topic::StaleDevices { customer, since } = topic else {
             return None;
         };
-        let last = self.stale_devices_mailed_at(customer);
-        let today = self
+        let last_mailed_at = self.stale_devices_mailed_at(customer);
+        let mails_today = self
             .stale_device_mails
             .of(customer)
             .iter()
@@ -65,9 +65,9 @@ impl Mail {
         let is_known = customer == SYSTEM || accounts.has_customer(customer);
         if !(self.is_notifying()
             && is_known
-            && last <= *since
-            && now.since(last) >= PAUSE
-            && today < MAX_A_DAY)
+            && last_mailed_at <= *since
+            && now.since(last_mailed_at) >= PAUSE
+            && mails_today < MAX_A_DAY)
         {
             return None;
         }

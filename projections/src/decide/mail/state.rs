@@ -84,11 +84,14 @@ impl Mail {
             .recipients
             .iter()
             .any(|listed| plain_email(listed) == user_email);
-        let usual = MailChoice {
+        let default_choice = MailChoice {
             each_attack: is_listed,
             daily_summary: is_listed,
         };
-        self.choices.get(&user.id).copied().unwrap_or(usual)
+        self.choices
+            .get(&user.id)
+            .copied()
+            .unwrap_or(default_choice)
     }
 
     /// The ids of the keys that decrypt the SMTP password and the links in unsent mails.
@@ -162,12 +165,12 @@ impl Mail {
 
     /// How many more attacks may be mailed now.
     pub(super) fn attack_mails_left(&self, now: Timestamp) -> usize {
-        let left = RATE_LIMITS.map(|(most, within)| {
-            most.saturating_sub(
+        let left = RATE_LIMITS.map(|(max_mails, window)| {
+            max_mails.saturating_sub(
                 self.attacks
                     .iter()
                     .rev()
-                    .take_while(|(at, _)| now.since(*at) < within)
+                    .take_while(|(at, _)| now.since(*at) < window)
                     .count(),
             )
         });

@@ -154,12 +154,12 @@ fn guessing_among_working_phones_has_its_own_mail_unless_the_source_is_exempt() 
 
 #[test]
 fn each_switch_stops_its_mails() {
-    let off: [fn(&mut Notifications); 3] = [
+    let switches_off: [fn(&mut Notifications); 3] = [
         |set| set.is_enabled = false,
         |set| set.each_attack = false,
         |set| set.recipients.clear(),
     ];
-    for change in off {
+    for change in switches_off {
         let mut world = World::new();
         world.notify(change);
         world.attack(1, Sanction::Block);

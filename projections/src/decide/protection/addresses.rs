@@ -130,11 +130,10 @@ struct Histories {
 
 impl Histories {
     fn within(&self, source: IpAddr, now: Timestamp) -> u32 {
-        let counted = |at: &&Timestamp| now < at.after(HISTORY);
-        let count = self
-            .blocks
-            .get(&source)
-            .map_or(0, |history| history.blocks.iter().filter(counted).count());
+        let still_counts = |at: &&Timestamp| now < at.after(HISTORY);
+        let count = self.blocks.get(&source).map_or(0, |history| {
+            history.blocks.iter().filter(still_counts).count()
+        });
         u32::try_from(count).unwrap_or(u32::MAX)
     }
 
@@ -345,21 +344,21 @@ impl Addresses {
             until,
             block_count,
         } = event;
-        let is_longer = self
+        let is_extension = self
             .blocks
             .blocks(*source)
             .iter()
-            .any(|held| held.id == *block && held.is_live(at));
+            .any(|stored_block| stored_block.id == *block && stored_block.is_live(at));
         let is_dynamic = matches!(reason, BlockReason::Attack { .. });
         let detail = BlockDetail {
             length: until.since(at),
             block_count: *block_count,
             is_dynamic,
         };
-        let held = Block::of(event, detail);
-        let system = held.system;
-        self.blocks.insert(*source, held, at);
-        if is_longer || *sanction <= Sanction::SoftBlock {
+        let stored_block = Block::of(event, detail);
+        let system = stored_block.system;
+        self.blocks.insert(*source, stored_block, at);
+        if is_extension || *sanction <= Sanction::SoftBlock {
             return;
         }
         if let Scope::AddressPort(port) = *scope {

@@ -218,12 +218,14 @@ impl AuthFailures {
     }
 
     fn forget_before(&mut self, second: u64) {
-        let is_past = |ages: &BTreeSet<(u64, IpAddr)>| {
+        let expired_source = |ages: &BTreeSet<(u64, IpAddr)>| {
             ages.first()
                 .filter(|(last, _)| !counts(*last, second))
                 .map(|(_, source)| *source)
         };
-        while let Some(source) = is_past(&self.weak_ages).or_else(|| is_past(&self.proven_ages)) {
+        while let Some(source) =
+            expired_source(&self.weak_ages).or_else(|| expired_source(&self.proven_ages))
+        {
             self.take(source);
         }
     }

@@ -102,7 +102,7 @@ fn report_attack(
     model: &Model,
     observed: AttackObserved,
     block: BlockId,
-    seen: Observer,
+    observer: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     let observed = AttackObserved {
@@ -126,7 +126,7 @@ fn report_attack(
             due,
             reason,
             block,
-            seen,
+            seen: observer,
         }
     });
     // A sensor that does not know a rule's new mode yet still reports it.
@@ -141,22 +141,22 @@ fn report_attack(
     } else {
         None
     };
-    let ended = offence
+    let unblock_ended = offence
         .as_ref()
-        .and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
+        .and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), observer.at));
     let narrowed = offence.and_then(|offence| offices::narrowed(model, offence, source, at));
-    let (offence, list) = narrowed.unzip();
+    let (offence, spared_phones) = narrowed.unzip();
     let sanction = offence.and_then(|offence| sanction(model, offence, source, at));
-    let list = if sanction.is_some() {
-        list.flatten().map(Event::from)
+    let spared_phones = if sanction.is_some() {
+        spared_phones.flatten().map(Event::from)
     } else {
         None
     };
-    let fact = Event::from(observed);
-    std::iter::once(fact)
-        .chain(list)
+    let observed_event = Event::from(observed);
+    std::iter::once(observed_event)
+        .chain(spared_phones)
         .chain(sanction.map(Event::Denylist))
-        .chain(ended)
+        .chain(unblock_ended)
         .collect()
 }
 
@@ -180,7 +180,7 @@ fn count_auth_failures(
     model: &Model,
     counted: AuthFailuresCounted,
     block: BlockId,
-    seen: Observer,
+    observer: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     let deltas: Vec<AuthFailureDelta> = counted
@@ -194,7 +194,7 @@ fn count_auth_failures(
         .collect();
     let limit = model.settings.bad_registrations_per_minute;
     let is_enforced = model.settings.mode_of(Rule::BadRegistrations) == RuleMode::Enforce;
-    let sums = countable(&model.addresses, &deltas, seen.host, seen.at, at);
+    let sums = countable(&model.addresses, &deltas, observer.host, observer.at, at);
     let triggered: Vec<Event> = sums
         .into_iter()
         // The sum names no system, so its block would cut off the phones that work from the source.
@@ -213,23 +213,28 @@ fn count_auth_failures(
                     due,
                     reason,
                     block,
-                    seen,
+                    seen: observer,
                 },
                 source,
                 at,
             );
-            let ended = super::unblocks::end_for_attack(
+            let unblock_ended = super::unblocks::end_for_attack(
                 model,
                 source,
                 None,
-                seen.at.before(AUTH_FAILURE_DELAY),
+                observer.at.before(AUTH_FAILURE_DELAY),
             );
-            Some(sanction.map(Event::Denylist).into_iter().chain(ended))
+            Some(
+                sanction
+                    .map(Event::Denylist)
+                    .into_iter()
+                    .chain(unblock_ended),
+            )
         })
         .flatten()
         .collect();
-    let fact = Event::from(AuthFailuresCounted { deltas });
-    std::iter::once(fact).chain(triggered).collect()
+    let counted_event = Event::from(AuthFailuresCounted { deltas });
+    std::iter::once(counted_event).chain(triggered).collect()
 }
 
 /// The failed authentications of a report that count towards the sum of the last minute, one item
@@ -263,8 +268,8 @@ pub(in crate::decide) fn countable(
         !addresses.is_forgiven(*source, observed_at.before(AUTH_FAILURE_DELAY), at)
     });
     sums.sort_by_key(|(source, _)| *source);
-    sums.dedup_by(|(source, added), (kept, sum)| {
-        let is_same = source == kept;
+    sums.dedup_by(|(source, added), (previous_source, sum)| {
+        let is_same = source == previous_source;
         if is_same {
             *sum = sum.and(*added);
         }
@@ -294,11 +299,11 @@ pub(in crate::decide) fn block_all(
     }
     let mut seen = BTreeSet::new();
     let mut events = Vec::new();
-    for (place, item) in (0_u16..).zip(items) {
+    for (index, item) in (0_u16..).zip(items) {
         let is_new = seen.insert(canonical(item.source));
-        let id = block_id(command, place);
+        let id = block_id(command, index);
         let decided = if is_new {
-            block(model, item, id, usize::from(place), by.clone(), at)
+            block(model, item, id, usize::from(index), by.clone(), at)
         } else {
             Err(Rejection::Repeated { field: "source" })
         };
@@ -306,9 +311,9 @@ pub(in crate::decide) fn block_all(
         if decided.is_err() && log_format::planted::is_on("batch_done_in_part") {
             continue;
         }
-        events.extend(decided.map_err(|why| Rejection::InBatch {
-            place,
-            why: Box::new(why),
+        events.extend(decided.map_err(|rejection| Rejection::InBatch {
+            place: index,
+            why: Box::new(rejection),
         })?);
     }
     Ok(events)
@@ -349,18 +354,22 @@ pub(in crate::decide) fn block(
         } if end.is_none_or(|end| until <= end) => {
             return Err(Rejection::AlreadyDenied { network, denied });
         }
-        Verdict::Blocked { until: held } if until <= held => {
+        Verdict::Blocked {
+            until: blocked_until,
+        } if until <= blocked_until => {
             return Err(Rejection::AlreadyBlocked {
                 source_address,
-                until: held,
+                until: blocked_until,
             });
         }
         // The kernel stores one end time per address, so a short block would cut the longer soft
         // block short.
-        Verdict::SoftBlocked { until: held } if until < held => {
+        Verdict::SoftBlocked {
+            until: blocked_until,
+        } if until < blocked_until => {
             return Err(Rejection::AlreadyBlocked {
                 source_address,
-                until: held,
+                until: blocked_until,
             });
         }
         Verdict::Denied { .. }
@@ -508,9 +517,10 @@ fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
 /// Blocks one port of an address for minutes. It does not count towards the denylist.
 fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Option<DenylistEvent> {
     let (sanction, until) = port_block_detail(model, &offence, port, at);
-    let mut held = model.addresses.blocks.port_blocks(offence.source, at);
-    let pays = held.any(|(blocked, held)| blocked == port && sanction <= held.sanction);
-    if pays {
+    let mut port_block = model.addresses.blocks.port_blocks(offence.source, at);
+    let is_already_blocked =
+        port_block.any(|(blocked, port_block)| blocked == port && sanction <= port_block.sanction);
+    if is_already_blocked {
         None
     } else {
         dynamic_block(model, offence, sanction, until, 0)
@@ -565,14 +575,14 @@ fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyli
     if model.settings.is_flat() {
         return None;
     }
-    let held = model
+    let current_block = model
         .addresses
         .blocks
         .strongest(offence.source, at)
-        .filter(|held| held.detail.is_dynamic)?;
-    let until = escalation::extended_until(held.detail.length, held.until, at)?;
-    let id = held.id;
-    let block_count = held.detail.block_count;
+        .filter(|current_block| current_block.detail.is_dynamic)?;
+    let until = escalation::extended_until(current_block.detail.length, current_block.until, at)?;
+    let id = current_block.id;
+    let block_count = current_block.detail.block_count;
     dynamic_block(
         model,
         Offence {
@@ -611,16 +621,16 @@ fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
     let until = escalation::firm_until(&model.settings, block_count, offence.block, source, at);
     // The kernel stores one end time per address, so a block must not end before the soft block
     // that it replaces.
-    let soft = model
+    let soft_block_end = model
         .addresses
         .blocks
         .strongest(source, at)
-        .map(|held| held.until);
+        .map(|current_block| current_block.until);
     dynamic_block(
         model,
         offence,
         Sanction::Block,
-        until.max(soft.unwrap_or_default()),
+        until.max(soft_block_end.unwrap_or_default()),
         block_count,
     )
 }
@@ -641,8 +651,8 @@ fn dynamic_block(
         block,
         seen: _,
     } = offence;
-    let room = model.addresses.blocks.has_room_for(source, sanction);
-    room.then_some(DenylistEvent::AddressBlocked(AddressBlocked {
+    let has_capacity = model.addresses.blocks.has_room_for(source, sanction);
+    has_capacity.then_some(DenylistEvent::AddressBlocked(AddressBlocked {
         block,
         source,
         scope,

@@ -84,12 +84,12 @@ impl Endpoints {
             .map(|(_, endpoint)| endpoint)
     }
 
-    /// A copy of the list with only the systems that `is_meant` selects.
-    pub(crate) fn only(&self, is_meant: impl Fn(IpNet, &Endpoint) -> bool) -> Self {
+    /// A copy of the list with only the systems that `is_selected` selects.
+    pub(crate) fn only(&self, is_selected: impl Fn(IpNet, &Endpoint) -> bool) -> Self {
         let mut list = NetworkList::new();
         for (network, endpoint) in self
             .iter()
-            .filter(|(network, endpoint)| is_meant(*network, endpoint))
+            .filter(|(network, endpoint)| is_selected(*network, endpoint))
         {
             list.insert(network, endpoint.clone());
         }
@@ -107,13 +107,17 @@ impl Endpoints {
                 let name = name.clone();
                 let customer_label = customer_label.clone();
                 let by = by.clone();
-                let since = self.0.get(network, ANY_TIME).map_or(at, |held| held.since);
-                let customer = crate::decide::plain_name(&customer_label.visible());
-                let same = self
+                let since = self
                     .0
                     .get(network, ANY_TIME)
-                    .filter(|held| held.customer == customer);
-                let customer_since = same.map_or(at, |held| held.customer_since);
+                    .map_or(at, |existing| existing.since);
+                let customer = crate::decide::plain_name(&customer_label.visible());
+                let of_same_customer = self
+                    .0
+                    .get(network, ANY_TIME)
+                    .filter(|existing| existing.customer == customer);
+                let customer_since =
+                    of_same_customer.map_or(at, |existing| existing.customer_since);
                 let endpoint = Endpoint {
                     name,
                     customer_label,
@@ -139,26 +143,34 @@ impl Endpoints {
 /// Decides on naming a system. A name that the system already has is not recorded again.
 pub(in crate::decide) fn name(
     endpoints: &Endpoints,
-    wished: EndpointNamed,
+    requested: EndpointNamed,
 ) -> Result<Vec<Event>, Rejection> {
-    let network = canonical_network(wished.network);
+    let network = canonical_network(requested.network);
     if let Some(shortest) = too_wide(&network) {
         return Err(Rejection::NetworkTooWide { network, shortest });
     }
-    if wished.name.visible().trim().is_empty() {
+    if requested.name.visible().trim().is_empty() {
         return Err(Rejection::NoName { field: "name" });
     }
-    check_length("name", &wished.name)?;
-    check_length("customer", &wished.customer)?;
+    check_length("name", &requested.name)?;
+    check_length("customer", &requested.customer)?;
     match endpoints.0.get(&network, ANY_TIME) {
-        Some(held) if held.name == wished.name && held.customer_label == wished.customer => {
+        Some(existing)
+            if existing.name == requested.name && existing.customer_label == requested.customer =>
+        {
             Ok(Vec::new())
         }
         None if endpoints.0.len() >= MAX_ENDPOINTS => Err(Rejection::ListFull {
             list: "endpoints",
             limit: MAX_ENDPOINTS,
         }),
-        Some(_) | None => Ok(vec![EndpointNamed { network, ..wished }.into()]),
+        Some(_) | None => Ok(vec![
+            EndpointNamed {
+                network,
+                ..requested
+            }
+            .into(),
+        ]),
     }
 }
 
@@ -243,8 +255,8 @@ mod tests {
     }
 
     /// Decides and folds, as the leader does; returns the number of events.
-    fn submit(endpoints: &mut Endpoints, wished: EndpointNamed) -> usize {
-        let events = name(endpoints, wished).unwrap();
+    fn submit(endpoints: &mut Endpoints, requested: EndpointNamed) -> usize {
+        let events = name(endpoints, requested).unwrap();
         fold(endpoints, &events);
         events.len()
     }
@@ -339,9 +351,13 @@ mod tests {
 
     #[test]
     fn invalid_names_are_refused() {
-        let refused = |wished| name(&Endpoints::default(), wished).unwrap_err().to_string();
+        let refused = |requested| {
+            name(&Endpoints::default(), requested)
+                .unwrap_err()
+                .to_string()
+        };
         let long = "ž".repeat(MAX_ENDPOINT_NAME + 1);
-        for (wished, reason) in [
+        for (requested, reason) in [
             (
                 named("10.0.0.0/7", "a", ""),
                 "network: 10.0.0.0/7 is wider than /8",
@@ -356,7 +372,7 @@ mod tests {
                 "customer: 101 characters are more than 100",
             ),
         ] {
-            let refused = refused(wished);
+            let refused = refused(requested);
             assert!(refused.starts_with(reason), "{refused}");
         }
     }

@@ -64,12 +64,12 @@ impl<K: Ord + Copy, V> ExpiringMap<K, V> {
 
     /// Removes the values of these keys.
     pub(crate) fn forget(&mut self, keys: RangeInclusive<K>) {
-        let gone: Vec<(Timestamp, K)> = self
+        let removed: Vec<(Timestamp, K)> = self
             .entries
             .range(keys)
             .map(|(key, (at, _))| (*at, *key))
             .collect();
-        for (at, key) in gone {
+        for (at, key) in removed {
             self.ages.remove(&(at, key));
             self.entries.remove(&key);
         }

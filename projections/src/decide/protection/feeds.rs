@@ -95,18 +95,18 @@ impl Feed {
     /// the feed was requested. `leads_since` is when the leader took over from one that may have
     /// tried as well.
     pub fn due(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
-        let between = (self.lasts / FETCHES_A_FILE).max(self.least_pause());
-        let retry = between.min(FIRST_RETRY).max(self.least_pause());
-        let usual = self
+        let interval = (self.lasts / FETCHES_A_FILE).max(self.least_pause());
+        let retry = interval.min(FIRST_RETRY).max(self.least_pause());
+        let regular_time = self
             .file
             .filter(|file| self.asked_at <= file.at)
             .map(|file| {
                 // Up to a tenth later, so that clusters do not all ask a server at the same moment.
-                let tenth = u64::try_from(between.as_nanos() / 10)
+                let tenth = u64::try_from(interval.as_nanos() / 10)
                     .unwrap_or(u64::MAX)
                     .max(1);
                 file.at
-                    .after(between + Duration::from_nanos(file.at.nanos() % tenth))
+                    .after(interval + Duration::from_nanos(file.at.nanos() % tenth))
             });
         let after_failure = self.failure.as_ref().map(|(since, _)| {
             next_retry(
@@ -115,15 +115,19 @@ impl Feed {
                 tried.map_or(leads_since, |tried| tried.max(leads_since)),
             )
         });
-        let waits = [
-            usual,
+        let earliest_times = [
+            regular_time,
             after_failure,
             self.waits_until(),
             tried.map(|tried| tried.after(retry)),
         ];
-        let is_sent = self.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes());
-        (self.mode != RuleMode::Off && !is_sent)
-            .then(|| waits.into_iter().flatten().fold(self.asked_at, Ord::max))
+        let is_sent_by_site = self.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes());
+        (self.mode != RuleMode::Off && !is_sent_by_site).then(|| {
+            earliest_times
+                .into_iter()
+                .flatten()
+                .fold(self.asked_at, Ord::max)
+        })
     }
 
     /// The end of the pause that the feed's provider has requested with `Retry-After`.
@@ -139,10 +143,10 @@ impl Feed {
     /// size is accepted.
     fn doubt(&self, entries: u32) -> Option<String> {
         let before = self.file.filter(|file| self.asked_at <= file.at)?.entries;
-        let less = before.min(entries);
-        let more = before.max(entries);
-        let is_odd = more > FEW && less.saturating_mul(MOST_CHANGE) < more;
-        is_odd.then(|| {
+        let smaller = before.min(entries);
+        let larger = before.max(entries);
+        let is_suspicious = larger > FEW && smaller.saturating_mul(MOST_CHANGE) < larger;
+        is_suspicious.then(|| {
             format!("it had {before} entries and now has {entries}; check the list, and refresh the feed if that is right")
         })
     }
@@ -150,8 +154,8 @@ impl Feed {
 
 /// The first retry after `last`. Retries are 1, 3, 7, 15 pauses after the first failure, and then
 /// daily. The log has that failure, so every leader finds the same times.
-fn next_retry(failed: Timestamp, mut pause: Duration, last: Timestamp) -> Timestamp {
-    let mut next = failed.after(pause);
+fn next_retry(failed_at: Timestamp, mut pause: Duration, last: Timestamp) -> Timestamp {
+    let mut next = failed_at.after(pause);
     while next <= last && !pause.is_zero() && pause < LAST_RETRY {
         pause = (pause * 2).min(LAST_RETRY);
         next = next.after(pause);
@@ -183,7 +187,7 @@ impl Feeds {
         self.0
             .values()
             .filter_map(|feed| feed.file.as_ref())
-            .map(|held| &held.file)
+            .map(|feed_file| &feed_file.file)
     }
 
     /// Applies the encryption of a feed's URL. The feed itself is unchanged, so its file is kept.
@@ -194,10 +198,10 @@ impl Feeds {
             url,
             by: _,
         }) = event
-            && let Some(held) = self.0.get_mut(feed)
+            && let Some(existing) = self.0.get_mut(feed)
         {
-            held.url.clone_from(shortened);
-            held.sealed_url = Some(url.clone());
+            existing.url.clone_from(shortened);
+            existing.sealed_url = Some(url.clone());
         }
     }
 
@@ -211,15 +215,15 @@ impl Feeds {
                 by,
             }) => {
                 // Another URL is another list, so the old file does not count.
-                let held = self.0.remove(feed).filter(|held| held.url == *url);
+                let existing = self.0.remove(feed).filter(|existing| existing.url == *url);
                 let subscribed = Feed {
                     url: url.clone(),
                     lasts: Duration::from_secs(*lasts_seconds),
                     mode: *mode,
                     by: by.clone(),
                     asked_at: at,
-                    file: held.as_ref().and_then(|held| held.file),
-                    sealed_url: held.and_then(|held| held.sealed_url),
+                    file: existing.as_ref().and_then(|existing| existing.file),
+                    sealed_url: existing.and_then(|existing| existing.sealed_url),
                     failure: None,
                 };
                 self.0.insert(feed.clone(), subscribed);
@@ -231,22 +235,22 @@ impl Feeds {
                 entries,
                 left_out,
             }) => {
-                if let Some(held) = self.0.get_mut(feed) {
+                if let Some(existing) = self.0.get_mut(feed) {
                     let file = *file;
                     let entries = *entries;
                     let left_out = *left_out;
-                    held.file = Some(FeedFile {
+                    existing.file = Some(FeedFile {
                         file,
                         entries,
                         left_out,
                         at,
                     });
-                    held.failure = None;
+                    existing.failure = None;
                 }
             }
             FeedEvent::Failed(FeedFailed { feed, reason }) => {
-                if let Some(held) = self.0.get_mut(feed) {
-                    held.failure = Some((at, reason.clone()));
+                if let Some(existing) = self.0.get_mut(feed) {
+                    existing.failure = Some((at, reason.clone()));
                 }
             }
         }
@@ -254,23 +258,29 @@ impl Feeds {
 }
 
 /// Decides on subscriptions, and on the leader's results of fetching.
-pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<Event>, Rejection> {
-    let held = feeds.get(wished.feed());
-    let judged = match (wished, held) {
+pub(in crate::decide) fn judge(
+    feeds: &Feeds,
+    requested: FeedEvent,
+) -> Result<Vec<Event>, Rejection> {
+    let existing = feeds.get(requested.feed());
+    let event = match (requested, existing) {
         // A feed that a source cluster sends has no URL to check, and can still be switched on and
         // off.
-        (FeedEvent::Subscribed(subscribed), Some(held))
-            if held.url == subscribed.url
-                && held.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes()) =>
+        (FeedEvent::Subscribed(subscribed), Some(existing))
+            if existing.url == subscribed.url
+                && existing
+                    .url
+                    .as_bytes()
+                    .starts_with(SITE_FEED_SCHEME.as_bytes()) =>
         {
             Some(FeedEvent::Subscribed(FeedSubscribed {
-                lasts_seconds: held.lasts.as_secs(),
+                lasts_seconds: existing.lasts.as_secs(),
                 ..subscribed
             }))
         }
-        (FeedEvent::Subscribed(subscribed), held) => {
+        (FeedEvent::Subscribed(subscribed), existing) => {
             check(&subscribed)?;
-            if held.is_none() && feeds.0.len() >= MAX_FEEDS {
+            if existing.is_none() && feeds.0.len() >= MAX_FEEDS {
                 return Err(Rejection::ListFull {
                     list: "feeds",
                     limit: MAX_FEEDS,
@@ -288,24 +298,26 @@ pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<E
         }
         // The feed was removed meanwhile.
         (FeedEvent::Refreshed(_) | FeedEvent::Failed(_), None) => None,
-        (FeedEvent::Refreshed(refreshed), Some(held)) => match held.doubt(refreshed.entries) {
-            None => Some(FeedEvent::Refreshed(refreshed)),
-            Some(reason) => failure_event(
-                held,
-                FeedFailed {
-                    feed: refreshed.feed,
-                    reason: Text::new(reason.as_bytes()),
-                },
-            ),
-        },
-        (FeedEvent::Failed(failed), Some(held)) => failure_event(held, failed),
+        (FeedEvent::Refreshed(refreshed), Some(existing)) => {
+            match existing.doubt(refreshed.entries) {
+                None => Some(FeedEvent::Refreshed(refreshed)),
+                Some(reason) => failure_event(
+                    existing,
+                    FeedFailed {
+                        feed: refreshed.feed,
+                        reason: Text::new(reason.as_bytes()),
+                    },
+                ),
+            }
+        }
+        (FeedEvent::Failed(failed), Some(existing)) => failure_event(existing, failed),
     };
-    Ok(judged.map(Event::Feed).into_iter().collect())
+    Ok(event.map(Event::Feed).into_iter().collect())
 }
 
 /// The event for a failed fetch. A repeated failure is recorded only once.
-fn failure_event(held: &Feed, failed: FeedFailed) -> Option<FeedEvent> {
-    let is_known = held
+fn failure_event(feed: &Feed, failed: FeedFailed) -> Option<FeedEvent> {
+    let is_known = feed
         .failure
         .as_ref()
         .is_some_and(|(_, reason)| *reason == failed.reason);
@@ -422,8 +434,8 @@ mod tests {
     }
 
     /// Decides and folds at a second, as the leader does.
-    fn submit(feeds: &mut Feeds, wished: FeedEvent, second: u64) -> Vec<Event> {
-        let events = judge(feeds, wished).unwrap();
+    fn submit(feeds: &mut Feeds, requested: FeedEvent, second: u64) -> Vec<Event> {
+        let events = judge(feeds, requested).unwrap();
         for event in &events {
             if let Event::Feed(event) = event {
                 feeds.evolve(event, Timestamp::from_seconds(second));

@@ -285,14 +285,21 @@ impl KnownSources {
     /// ever truncated.
     fn spare(&mut self, spared: &PhonesSpared, index: LogIndex, at: Timestamp) {
         let pair = (spared.source, spared.system);
-        let what = Vec::from_iter(spared.addresses());
+        let phones = Vec::from_iter(spared.addresses());
         self.forget_spared(pair);
-        self.spared_count += slots_used(&what);
+        self.spared_count += slots_used(&phones);
         self.forget_spared_while(|list, count| {
             count > MAX_SPARED || list.at.after(SPARED_LASTS) <= at
         });
-        self.spared
-            .insert(pair, Report { index, at, what }, usize::MAX);
+        self.spared.insert(
+            pair,
+            Report {
+                index,
+                at,
+                what: phones,
+            },
+            usize::MAX,
+        );
     }
 
     /// Drops the oldest list as long as `is_over` returns true for it and the total number of
@@ -331,14 +338,18 @@ impl KnownSources {
         if accounts == 0 && !is_trunk {
             return self.phones.remove((source, system));
         }
-        let what = Phones {
+        let phones = Phones {
             accounts,
             shared_port,
             is_trunk,
         };
         self.phones.insert(
             (source, system),
-            Report { index, at, what },
+            Report {
+                index,
+                at,
+                what: phones,
+            },
             MAX_KNOWN_SOURCE_PAIRS,
         );
         true

@@ -37,7 +37,8 @@ pub(in crate::decide) fn list(
         AddressList::Allow => MAX_ALLOWED.saturating_sub(model.addresses.allowed.len()),
         AddressList::Deny => MAX_DENIED.saturating_sub(model.addresses.denied.len()),
     };
-    let named = BTreeSet::from_iter(items.iter().map(|item| canonical_network(item.network)));
+    let requested_networks =
+        BTreeSet::from_iter(items.iter().map(|item| canonical_network(item.network)));
     let evictable = match list {
         AddressList::Allow => None,
         AddressList::Deny => Some(model.addresses.automatic_denials()),
@@ -45,14 +46,14 @@ pub(in crate::decide) fn list(
     let mut oldest = evictable
         .into_iter()
         .flatten()
-        .filter(|network| !named.contains(network));
-    let mut gone = Vec::new();
+        .filter(|network| !requested_networks.contains(network));
+    let mut evicted = Vec::new();
     let mut events = decide_items(
         items,
         |item| item.network,
         |item| {
             let network = canonical_network(item.network);
-            let has_place = match list {
+            let has_entry = match list {
                 AddressList::Allow => model.addresses.allowed.has_place(&network),
                 AddressList::Deny => model.addresses.denied.has_place(&network),
             };
@@ -61,9 +62,9 @@ pub(in crate::decide) fn list(
                 AddressList::Allow => allow(item, by.clone(), at)?,
                 AddressList::Deny => deny(model, item, by.clone(), at)?,
             };
-            if !has_place && free_slots == 0 {
+            if !has_entry && free_slots == 0 {
                 let network = oldest.next().ok_or_else(|| full(list))?;
-                gone.push(
+                evicted.push(
                     AddressDelisted {
                         list,
                         network,
@@ -72,11 +73,11 @@ pub(in crate::decide) fn list(
                     .into(),
                 );
             }
-            free_slots = free_slots.saturating_sub((!has_place).into());
+            free_slots = free_slots.saturating_sub((!has_entry).into());
             Ok(event)
         },
     )?;
-    events.extend(gone.into_iter().map(Event::Denylist));
+    events.extend(evicted.into_iter().map(Event::Denylist));
     Ok(events)
 }
 
@@ -130,7 +131,7 @@ pub(in crate::decide) fn ended(
         .allowed
         .ended(at)
         .map(delisted(AddressList::Allow));
-    let old = model
+    let crowded_out = model
         .addresses
         .crowded_out()
         .take_while(move |(end, _)| *end <= at)
@@ -140,7 +141,7 @@ pub(in crate::decide) fn ended(
             .addresses
             .denied
             .ended(at)
-            .chain(old)
+            .chain(crowded_out)
             .map(delisted(AddressList::Deny)),
     )
 }
@@ -163,7 +164,7 @@ fn decide_items<T>(
         });
     }
     let mut seen = BTreeSet::new();
-    let decided = (0_u16..).zip(items).map(|(place, item)| {
+    let decided = (0_u16..).zip(items).map(|(index, item)| {
         let decided = if seen.insert(canonical_network(network_of(&item))) {
             decide(item)
         } else {
@@ -172,7 +173,7 @@ fn decide_items<T>(
         decided.map(Event::Denylist).map_err(|why| match count {
             1 => why,
             _ => Rejection::InBatch {
-                place,
+                place: index,
                 why: Box::new(why),
             },
         })

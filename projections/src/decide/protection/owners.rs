@@ -33,8 +33,8 @@ pub struct Systems(Vec<(AddressRange, Timestamp)>);
 impl Systems {
     /// Since when these customers have owned the address; `None` if they do not own it.
     pub fn since(&self, address: IpAddr) -> Option<Timestamp> {
-        let behind = self.0.partition_point(|(range, _)| range.first <= address);
-        let (range, since) = self.0.get(behind.checked_sub(1)?)?;
+        let next_index = self.0.partition_point(|(range, _)| range.first <= address);
+        let (range, since) = self.0.get(next_index.checked_sub(1)?)?;
         range.contains(address).then_some(*since)
     }
 
@@ -61,14 +61,16 @@ impl<'a> Owners<'a> {
         }
     }
 
-    /// The systems of the customers that `is_meant` selects.
-    pub fn systems(self, is_meant: impl Fn(&str) -> bool) -> Systems {
-        let selected = self.all().filter(|(_, (customer, _))| is_meant(customer));
+    /// The systems of the customers that `is_selected` selects.
+    pub fn systems(self, is_selected: impl Fn(&str) -> bool) -> Systems {
+        let selected = self
+            .all()
+            .filter(|(_, (customer, _))| is_selected(customer));
         Systems(selected.map(|(range, (_, since))| (range, since)).collect())
     }
 
-    /// The names of the systems of the customers that `is_meant` selects.
-    pub fn endpoints(self, is_meant: impl Fn(&str) -> bool) -> Endpoints {
+    /// The names of the systems of the customers that `is_selected` selects.
+    pub fn endpoints(self, is_selected: impl Fn(&str) -> bool) -> Endpoints {
         self.endpoints.only(|network, endpoint| {
             let is_single = network.prefix_len() == network.max_prefix_len();
             let holder = if is_single {
@@ -78,7 +80,7 @@ impl<'a> Owners<'a> {
             };
             holder
                 .or_else(|| self.of_endpoint(endpoint))
-                .is_some_and(|(customer, _)| is_meant(customer))
+                .is_some_and(|(customer, _)| is_selected(customer))
         })
     }
 

@@ -77,20 +77,21 @@ impl AttackedPairs {
 
     /// Whether a live block drops all that the block of this pair would.
     pub(crate) fn covers(&self, pair: Pair, now: Timestamp) -> bool {
-        let is_wider =
-            |held: Closed| held == pair.closed || (pair.closed < held && !held.is_port());
-        let mut held = self.0.get(&pair.source).into_iter().flatten();
-        held.any(|(held, until)| {
-            held.victim == pair.victim && is_wider(held.closed) && now < *until
+        let is_wider = |existing: Closed| {
+            existing == pair.closed || (pair.closed < existing && !existing.is_port())
+        };
+        let mut existing = self.0.get(&pair.source).into_iter().flatten();
+        existing.any(|(existing, until)| {
+            existing.victim == pair.victim && is_wider(existing.closed) && now < *until
         })
     }
 
     pub(crate) fn block(&mut self, pair: Pair, until: Timestamp, at: Timestamp) {
         self.forget_ended(at);
         let pairs = self.0.entry(pair.source).or_default();
-        pairs.retain(|(held, _)| *held != pair);
+        pairs.retain(|(existing, _)| *existing != pair);
         if pairs.len() >= MAX_VICTIMS {
-            pairs.sort_by_key(|(held, until)| std::cmp::Reverse((*until, *held)));
+            pairs.sort_by_key(|(existing, until)| std::cmp::Reverse((*until, *existing)));
             pairs.pop();
         }
         pairs.push((pair, until));
@@ -135,7 +136,7 @@ impl Compute {
 
     /// The addresses for which [`Self::sender_of`] returns this server, the primary one first.
     pub fn sending_addresses<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = IpAddr> {
-        let is_its = move |address: &IpAddr| {
+        let belongs_to_server = move |address: &IpAddr| {
             self.sender_of(*address)
                 .is_some_and(|sender| sender.id == server.id)
         };
@@ -143,7 +144,7 @@ impl Compute {
             .profile
             .addresses()
             .map(|address| address.address)
-            .chain(floating_addresses(server).filter(is_its))
+            .chain(floating_addresses(server).filter(belongs_to_server))
     }
 
     /// Whether a server has attacked an address that belongs to no server.
@@ -161,7 +162,7 @@ impl Compute {
 fn floating_addresses(server: &Server) -> impl Iterator<Item = IpAddr> {
     let allowed = ServerOption::allowed_addresses(&server.profile.options)
         .into_iter()
-        .flat_map(|all| &all.0);
+        .flat_map(|addresses| &addresses.0);
     allowed.filter_map(|allowed| match allowed {
         AllowedAddress::Range(range) => {
             (range.prefix_len() == range.max_prefix_len()).then(|| range.addr())

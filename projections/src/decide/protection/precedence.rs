@@ -195,14 +195,14 @@ pub struct Ruling {
 }
 
 /// The verdict that follows from the rules about an address.
-pub fn verdict(held: &AddressRules) -> Verdict {
-    walk(held, |_, _| {}).1
+pub fn verdict(rules: &AddressRules) -> Verdict {
+    walk(rules, |_, _| {}).1
 }
 
 /// The verdict for an address, with the steps that led to it.
-pub fn ruling(held: &AddressRules) -> Ruling {
+pub fn ruling(rules: &AddressRules) -> Ruling {
     let mut passed = Vec::new();
-    let (step, verdict) = walk(held, |step, why| passed.push((step, why)));
+    let (step, verdict) = walk(rules, |step, why| passed.push((step, why)));
     Ruling {
         verdict,
         step,
@@ -210,33 +210,33 @@ pub fn ruling(held: &AddressRules) -> Ruling {
     }
 }
 
-fn walk(held: &AddressRules, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdict) {
+fn walk(rules: &AddressRules, mut on_skipped: impl FnMut(Step, Passed)) -> (Step, Verdict) {
     for step in Step::ALL {
-        match evaluate_step(step, held) {
+        match evaluate_step(step, rules) {
             Ok(verdict) => return (step, verdict),
-            Err(why) => pass(step, why),
+            Err(why) => on_skipped(step, why),
         }
     }
     (Step::Accept, Verdict::Free)
 }
 
-fn evaluate_step(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
+fn evaluate_step(step: Step, rules: &AddressRules) -> Result<Verdict, Passed> {
     match step {
-        Step::NeverBlock => held
+        Step::NeverBlock => rules
             .never
             .map(Verdict::NeverBlocked)
             .ok_or(Passed::NotProtected),
-        Step::Lists if held.is_spared_by_denial() => lists(&AddressRules {
+        Step::Lists if rules.is_spared_by_denial() => lists(&AddressRules {
             denied: None,
-            ..*held
+            ..*rules
         })
         .ok_or(Passed::Spared),
-        Step::Lists => lists(held).ok_or(Passed::OnNoList),
-        Step::PortBlock => match held.ports {
+        Step::Lists => lists(rules).ok_or(Passed::OnNoList),
+        Step::PortBlock => match rules.ports {
             BlockedPorts {
                 asked: Some(_),
                 others: _,
-            } if held.permanent.is_some() => Err(Passed::WeakerThanPermanent),
+            } if rules.permanent.is_some() => Err(Passed::WeakerThanPermanent),
             BlockedPorts {
                 asked: Some(block),
                 others: _,
@@ -250,29 +250,29 @@ fn evaluate_step(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
                 others,
             } => Err(Passed::OtherPorts(others)),
         },
-        Step::Block => match (held.block, held.permanent) {
+        Step::Block => match (rules.block, rules.permanent) {
             (None, _) => Err(Passed::NoBlock),
             (Some(block), Some(_)) if block.sanction <= Sanction::SoftBlock => {
                 Err(Passed::WeakerThanPermanent)
             }
             (Some(block), _) => Ok(of_block(block)),
         },
-        Step::Permanent => held
+        Step::Permanent => rules
             .permanent
             .map(|network| Verdict::Denied {
                 network,
                 until: None,
             })
             .ok_or(Passed::NotPermanent),
-        Step::Feeds if held.feeds.is_some() && held.is_known_here => Err(Passed::Spared),
-        Step::Feeds => held
+        Step::Feeds if rules.feeds.is_some() && rules.is_known_here => Err(Passed::Spared),
+        Step::Feeds => rules
             .feeds
             .map(|network| Verdict::Denied {
                 network,
                 until: None,
             })
             .ok_or(Passed::OnNoFeed),
-        Step::Countries => match held.country_access {
+        Step::Countries => match rules.country_access {
             CountryAccess::Open => Err(Passed::OpenCountry),
             CountryAccess::Exempt => Err(Passed::LocalFacts),
             CountryAccess::Closed(network) => Ok(Verdict::Denied {
@@ -284,8 +284,8 @@ fn evaluate_step(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
     }
 }
 
-fn lists(held: &AddressRules) -> Option<Verdict> {
-    match (held.allowed, held.denied) {
+fn lists(rules: &AddressRules) -> Option<Verdict> {
+    match (rules.allowed, rules.denied) {
         (Some((network, until)), denied)
             if denied.is_none_or(|(denied, _)| denied.prefix_len() <= network.prefix_len()) =>
         {

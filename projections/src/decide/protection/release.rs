@@ -103,11 +103,11 @@ pub(in crate::decide) fn unblock_all(
             network_releases(model, *network, &cause, at)
         };
         // If two addresses are in one blocked network, its block ends only once.
-        let new: Vec<DenylistEvent> = released
+        let new_events: Vec<DenylistEvent> = released
             .into_iter()
             .filter(|event| !events.contains(event))
             .collect();
-        events.extend(new);
+        events.extend(new_events);
     }
     if events.is_empty() {
         return Err(Rejection::NotListed {
@@ -125,12 +125,12 @@ fn wider_denial(
     at: Timestamp,
 ) -> Option<IpNet> {
     let single = IpNet::from(address);
-    let mut around = model
+    let mut covering = model
         .addresses
         .denied
         .covering(address, at)
         .map(|(denied, _)| denied);
-    around.find(|denied| *denied != single && !others.contains(denied))
+    covering.find(|denied| *denied != single && !others.contains(denied))
 }
 
 /// The events that end all blocks of an address, and its own denial.
@@ -140,33 +140,34 @@ fn releases(
     cause: &ReleaseCause,
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
-    let around: BTreeSet<IpNet> = live_around(model, source, at).collect();
-    let is_listed = model.addresses.lists(source, at) || !around.is_empty();
+    let blocked_networks: BTreeSet<IpNet> = live_around(model, source, at).collect();
+    let is_listed = model.addresses.lists(source, at) || !blocked_networks.is_empty();
     let released = DenylistEvent::AddressReleased(AddressReleased {
         source,
         cause: cause.clone(),
     });
     // The temporary block of a network ends when one of its addresses is released. The release of
     // the network's first address ends it as well.
-    let around = around
+    let blocked_networks = blocked_networks
         .into_iter()
         .filter(|network| network.addr() != source);
-    let around = around.flat_map(|network| release_network(model, network, cause, at));
+    let blocked_networks =
+        blocked_networks.flat_map(|network| release_network(model, network, cause, at));
     is_listed
         .then_some(released)
         .into_iter()
-        .chain(around)
+        .chain(blocked_networks)
         .collect()
 }
 
 /// The temporarily blocked networks that contain an address.
 fn live_around(model: &Model, address: IpAddr, at: Timestamp) -> impl Iterator<Item = IpNet> {
-    let around = model
+    let covering = model
         .addresses
         .blocks
         .around(address)
         .filter(move |(_, block)| block.is_live(at));
-    around.map(|(base, block)| block.network(base))
+    covering.map(|(base, block)| block.network(base))
 }
 
 /// The events that end the denial of exactly this network, and its temporary block.

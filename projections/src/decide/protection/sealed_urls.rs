@@ -39,23 +39,23 @@ fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = St
 /// The keys of the sealed URLs that are in use.
 pub fn keys_of_urls(settings: &Settings, feeds: &Feeds) -> BTreeSet<SecretId> {
     held(settings, feeds)
-        .filter_map(|held| Some(held.sealed?.key))
+        .filter_map(|stored| Some(stored.sealed?.key))
         .collect()
 }
 
 /// A URL that is not sealed yet, as a pair of its feed's name (`None` for the webhook) and the URL.
 pub fn clear_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Text)> {
     let clear = held(settings, feeds)
-        .find(|held| held.sealed.is_none() && *held.url != shortened(held.url))?;
+        .find(|stored| stored.sealed.is_none() && *stored.url != shortened(stored.url))?;
     Some((clear.feed.cloned(), clear.url.clone()))
 }
 
 /// Seals a URL, unless it was replaced since the command was created.
 pub(in crate::decide) fn seal(model: &Model, sealed: UrlSealed) -> Vec<Event> {
-    let is_awaited = held(&model.settings, &model.feeds).any(|held| {
-        held.feed == sealed.feed.as_ref()
-            && held.sealed.is_none()
-            && shortened(held.url) == sealed.shortened
+    let is_awaited = held(&model.settings, &model.feeds).any(|stored| {
+        stored.feed == sealed.feed.as_ref()
+            && stored.sealed.is_none()
+            && shortened(stored.url) == sealed.shortened
     });
     if is_awaited {
         vec![sealed.into()]

@@ -129,8 +129,8 @@ impl Settings {
         if Feature::TollStops.is_in(level) {
             return Cow::Borrowed(event);
         }
-        let mut meant = event.clone();
-        if let SettingsEvent::Changed(changed) = &mut meant {
+        let mut interpreted = event.clone();
+        if let SettingsEvent::Changed(changed) = &mut interpreted {
             for change in &mut changed.changes {
                 if let SettingChange::RuleMode {
                     rule: Rule::AccountFraud,
@@ -141,7 +141,7 @@ impl Settings {
                 }
             }
         }
-        Cow::Owned(meant)
+        Cow::Owned(interpreted)
     }
 
     pub fn evolve(&mut self, event: &SettingsEvent) {
@@ -222,8 +222,8 @@ impl Settings {
 
     /// The change that ends an expired trial of countries.
     pub fn geo_to_restore(&self, at: Timestamp) -> Option<SettingChange> {
-        let over = self.geo_trial.as_ref().filter(|trial| trial.until <= at);
-        over.map(|trial| SettingChange::Geo(trial.before.clone()))
+        let expired_trial = self.geo_trial.as_ref().filter(|trial| trial.until <= at);
+        expired_trial.map(|trial| SettingChange::Geo(trial.before.clone()))
     }
 
     /// The settings after these changes, if they are allowed.
@@ -279,10 +279,11 @@ impl Settings {
 
 /// Whether these settings block no further address. The countries of both are sorted.
 fn blocks_no_further_address(geo: &GeoProtection, before: &GeoProtection) -> bool {
-    let is_within = |few: &GeoProtection, many: &GeoProtection| {
-        few.countries
+    let is_within = |subset: &GeoProtection, superset: &GeoProtection| {
+        subset
+            .countries
             .iter()
-            .all(|country| many.countries.contains(country))
+            .all(|country| superset.countries.contains(country))
     };
     let is_wider = match geo.policy {
         GeoPolicy::Allow => is_within(before, geo),
@@ -492,15 +493,15 @@ fn check_length(field: &'static str, count: usize, limit: usize) -> Result<(), R
 pub(in crate::decide) fn check_range(
     field: &'static str,
     value: u64,
-    least: u64,
-    most: u64,
+    min: u64,
+    max: u64,
 ) -> Result<(), Rejection> {
-    if value < least || most < value {
+    if value < min || max < value {
         return Err(Rejection::OutOfRange {
             field,
             value,
-            least,
-            most,
+            least: min,
+            most: max,
         });
     }
     Ok(())

@@ -28,18 +28,18 @@ pub(super) fn end_for_attack(
     victim: Option<IpAddr>,
     observed_at: Timestamp,
 ) -> Option<Event> {
-    let mut earlier = model
+    let mut earlier_unblocks = model
         .compute
         .unblocks_of(source)
         .filter(|(_, unblock)| unblock.since < observed_at);
     let customer = match victim {
         Some(victim) => Some(
-            earlier
-                .find(|(other_earlier, _)| model.owners().of(victim) == Some(*other_earlier))?
+            earlier_unblocks
+                .find(|(customer, _)| model.owners().of(victim) == Some(*customer))?
                 .0
                 .to_owned(),
         ),
-        None => earlier.next().map(|_| None)?,
+        None => earlier_unblocks.next().map(|_| None)?,
     };
     Some(UnblockEnded { source, customer }.into())
 }

@@ -61,7 +61,7 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
         .iter()
         .filter(|block| block.is_live(now))
     {
-        let Some(at) = block
+        let Some(key) = block
             .system
             .and_then(|system| AtSystem::of(source, system, block.scope))
         else {
@@ -69,17 +69,17 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
         };
         let mut allowances = model.addresses.allowed.covering(source, now);
         let is_allowed = allowances.any(|(allowed, _)| allowed.contains(&block.network(source)));
-        let phones = if at.port.is_some() {
+        let phones = if key.port.is_some() {
             Some(&[][..])
         } else {
-            model.known_sources.spared(source, at.system)
+            model.known_sources.spared(source, key.system)
         };
         if !is_allowed && let Some(phones) = phones {
             let until = planned
-                .get(&at)
-                .map_or(block.until, |held| held.until.max(block.until));
+                .get(&key)
+                .map_or(block.until, |existing| existing.until.max(block.until));
             planned.insert(
-                at,
+                key,
                 Sparing {
                     until,
                     phones: phones.to_vec(),

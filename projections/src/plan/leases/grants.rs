@@ -87,7 +87,7 @@ impl Lists {
                 .map(|(left, _)| left)
                 .filter(|left| left.place.host == host)
         };
-        let is_taken = |left: &&Leftover| {
+        let was_taken_over = |left: &&Leftover| {
             matches!(
                 left.remains,
                 LeftoverKind::Diverged(..) | LeftoverKind::Attachment(_)
@@ -95,7 +95,7 @@ impl Lists {
         };
         lists
             .revoked
-            .extend(left().filter(is_taken).map(|left| left.server));
+            .extend(left().filter(was_taken_over).map(|left| left.server));
         // An ended lease would stay for ever, and block the first start if the server came back.
         let has_left = |server: &&Server| {
             server

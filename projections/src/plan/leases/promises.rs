@@ -80,7 +80,7 @@ impl Promises {
     /// over.
     pub(in crate::plan) fn give(
         &mut self,
-        at: HostContext<'_>,
+        context: HostContext<'_>,
         holder: HostId,
         seconds: u32,
         mut servers: Vec<ServerId>,
@@ -88,15 +88,18 @@ impl Promises {
         // The next process knows only the lease policy in the log, so no promise may be longer than
         // that.
         let length = Duration::from_secs(seconds.into());
-        let is_fair = seconds <= MAX_SECONDS && length <= at.compute.lease_length(holder);
-        let is_its = |server: &Server| {
-            server.place.host == holder && at.compute.takeover_of(server).is_none()
+        let is_length_allowed =
+            seconds <= MAX_SECONDS && length <= context.compute.lease_length(holder);
+        let belongs_to_holder = |server: &Server| {
+            server.place.host == holder && context.compute.takeover_of(server).is_none()
         };
-        servers.retain(|id| is_fair && at.compute.server(*id).is_some_and(is_its));
-        self.until.retain(|_, until| at.now < *until);
+        servers.retain(|id| {
+            is_length_allowed && context.compute.server(*id).is_some_and(belongs_to_holder)
+        });
+        self.until.retain(|_, until| context.now < *until);
         for id in &servers {
             let until = self.until.entry(*id).or_default();
-            *until = (at.now + length + MARGIN).max(*until);
+            *until = (context.now + length + MARGIN).max(*until);
         }
         servers
     }

@@ -314,11 +314,12 @@ fn call_choices(views: &ReadModels) -> Vec<Event> {
 }
 
 fn openings(views: &ReadModels) -> Vec<Event> {
-    let all = views.compute.networks().map(|network| NetworkReachSet {
+    let reach_events = views.compute.networks().map(|network| NetworkReachSet {
         name: network.name.clone(),
         reaches: views.compute.reaches_of(network).to_vec(),
     });
-    all.filter(|set| !set.reaches.is_empty())
+    reach_events
+        .filter(|set| !set.reaches.is_empty())
         .map(Event::from)
         .collect()
 }

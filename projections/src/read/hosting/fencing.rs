@@ -53,7 +53,7 @@ impl Hosting<'_> {
             .next()
             .map_or("", |address| &address.network);
         let host = self.host_name(server.place.host);
-        let show = Some(format!("palisade network show {network}"));
+        let show_command = Some(format!("palisade network show {network}"));
         let (detail, command) = match gap {
             FenceGap::Chosen => (
                 format!("the network {network} is set to the majority"),
@@ -73,16 +73,19 @@ impl Hosting<'_> {
                     "the gateway of {network} does not answer the probes of {}",
                     self.host_name(asker)
                 ),
-                show,
+                show_command,
             ),
             FenceGap::Unheard(standby) => (
                 format!(
                     "{host} and {} do not hear each other on {network}",
                     self.host_name(standby)
                 ),
-                show,
+                show_command,
             ),
-            FenceGap::Untested => (format!("the hosts have not tested {network} yet"), show),
+            FenceGap::Untested => (
+                format!("the hosts have not tested {network} yet"),
+                show_command,
+            ),
         };
         reason(gap.name(), detail, command)
     }

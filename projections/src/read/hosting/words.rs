@@ -14,7 +14,7 @@ use crate::decide::{
 impl<'a> Hosting<'a> {
     /// Why a server does not fail over by itself.
     pub fn hold_text(self, server: &Server, hold: FailoverHold) -> String {
-        let words = |time: Duration| format_seconds(time.as_secs());
+        let format_duration = |time: Duration| format_seconds(time.as_secs());
         let reason = match hold {
             FailoverHold::NoLease => {
                 "it has no lease, so it may still be on the network".to_owned()
@@ -28,8 +28,8 @@ impl<'a> Hosting<'a> {
             FailoverHold::NoTarget => "no host that could run it has a recovery point".to_owned(),
             FailoverHold::TooOld { age, limit } => format!(
                 "its recovery point was {} old when its host failed, and its job allows {}",
-                words(age),
-                words(limit)
+                format_duration(age),
+                format_duration(limit)
             ),
             FailoverHold::Outdated => {
                 "its recovery points are from before it got other data, as by a rollback".to_owned()
@@ -107,7 +107,7 @@ impl<'a> Hosting<'a> {
         host: HostId,
         server: &Server,
         address: std::net::IpAddr,
-        why: Dependence,
+        dependence: Dependence,
     ) -> (String, String) {
         let host = self.host_name(host);
         let name = &server.profile.name;
@@ -115,7 +115,7 @@ impl<'a> Hosting<'a> {
             .compute
             .network_with(address)
             .map_or("NAME", |network| &network.name);
-        let (what, remedy) = match why {
+        let (what, remedy) = match dependence {
             Dependence::ForwardAtHost => (
                 format!("has its forwards at {address}, an address of {host}"),
                 format!(
@@ -147,7 +147,7 @@ impl<'a> Hosting<'a> {
 
     /// Why a server does not leave a drained host, or does not return to it.
     pub fn drain_problem(self, host: HostId, state: DrainState<'_>) -> Option<String> {
-        let ending = |task: Option<&Task>| match task.and_then(|task| task.end.as_ref()) {
+        let describe_failure = |task: Option<&Task>| match task.and_then(|task| task.end.as_ref()) {
             Some((_, TaskOutcome::Failed(problem))) => {
                 format!("its move failed: {}", problem.detail)
             }
@@ -168,7 +168,7 @@ impl<'a> Hosting<'a> {
             DrainState::NoRoom => Some(format!(
                 "host {name} has no room for it, or a host does not answer"
             )),
-            DrainState::Failed(task) => Some(ending(task)),
+            DrainState::Failed(task) => Some(describe_failure(task)),
             DrainState::Queued | DrainState::Moving(_) | DrainState::Done => None,
         }
     }

@@ -106,19 +106,19 @@ mod tests {
 
     #[test]
     fn an_entry_has_the_value_of_its_time_until_that_is_forgotten() {
-        let mut all = AttackContext::default();
-        let at = |all: &AttackContext, index| all.geo_protection(LogIndex::new(index));
-        all.set_geo_protection(LogIndex::new(10), true);
-        all.set_geo_protection(LogIndex::new(11), true);
+        let mut context = AttackContext::default();
+        let at = |context: &AttackContext, index| context.geo_protection(LogIndex::new(index));
+        context.set_geo_protection(LogIndex::new(10), true);
+        context.set_geo_protection(LogIndex::new(11), true);
         assert_eq!(
-            [9, 10, 12].map(|index| at(&all, index)),
+            [9, 10, 12].map(|index| at(&context, index)),
             [Some(false), Some(true), Some(true)]
         );
         for number in 0..63 {
-            all.set_geo_protection(LogIndex::new(20 + number), number % 2 == 1);
+            context.set_geo_protection(LogIndex::new(20 + number), number % 2 == 1);
         }
         assert_eq!(
-            [9, 10, 20].map(|index| at(&all, index)),
+            [9, 10, 20].map(|index| at(&context, index)),
             [None, Some(true), Some(false)]
         );
     }

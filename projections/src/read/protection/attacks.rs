@@ -161,18 +161,18 @@ impl AttackLog {
             dropped: self.dropped,
             ..Self::with_limit(self.limit)
         };
-        for (place, segment) in self.segments.iter().enumerate() {
-            let rows = self.gone_of(place)..segment.behind(last);
+        for (index, segment) in self.segments.iter().enumerate() {
+            let rows = self.gone_of(index)..segment.behind(last);
             if rows.is_empty() {
                 break;
             }
-            let kept = match rows == (0..segment.len()) {
+            let kept_segment = match rows == (0..segment.len()) {
                 true => Arc::clone(segment),
                 false => Arc::new(Segment::join(&[(segment.as_ref(), rows)])),
             };
-            log.rows += kept.len();
-            log.text_bytes += kept.sum_of(0..kept.len()).1;
-            log.segments.push(kept);
+            log.rows += kept_segment.len();
+            log.text_bytes += kept_segment.sum_of(0..kept_segment.len()).1;
+            log.segments.push(kept_segment);
         }
         log.tail.extend(
             self.tail
@@ -221,8 +221,8 @@ impl AttackLog {
         if self.gone > 0
             && let Some(first) = self.segments.first_mut()
         {
-            let kept = Segment::join(&[(first.as_ref(), self.gone..first.len())]);
-            *first = Arc::new(kept);
+            let kept_segment = Segment::join(&[(first.as_ref(), self.gone..first.len())]);
+            *first = Arc::new(kept_segment);
             self.gone = 0;
         }
     }
@@ -248,12 +248,12 @@ impl AttackLog {
     /// One attack, if it is still kept at `now`.
     pub fn get(&self, id: Position, now: Timestamp) -> Option<AttackRow> {
         let next = self.segments.partition_point(|segment| segment.id(0) <= id);
-        let held = next
+        let candidate_segment = next
             .checked_sub(1)
-            .and_then(|place| Some((place, self.segments.get(place)?)));
-        let found = held.and_then(|(place, segment)| {
-            let gone = self.gone_of(place);
-            let mut rows = segment.rows_of(id.index).filter(|row| gone <= *row);
+            .and_then(|index| Some((index, self.segments.get(index)?)));
+        let found = candidate_segment.and_then(|(index, segment)| {
+            let dropped_rows = self.gone_of(index);
+            let mut rows = segment.rows_of(id.index).filter(|row| dropped_rows <= *row);
             segment.row(rows.find(|row| segment.id(*row) == id)?)
         });
         let in_tail = || {
@@ -276,8 +276,8 @@ impl AttackLog {
     }
 
     /// Number of dropped rows of a segment.
-    fn gone_of(&self, place: usize) -> usize {
-        if place == 0 { self.gone } else { 0 }
+    fn gone_of(&self, segment_index: usize) -> usize {
+        if segment_index == 0 { self.gone } else { 0 }
     }
 
     /// Entry and time of the oldest attack.
@@ -311,21 +311,23 @@ impl AttackLog {
 
     fn join_equals(&mut self) {
         while let Some(first) = self.segments.len().checked_sub(JOINED) {
-            let last = self.segments.get(first..).unwrap_or_default();
-            let rows = last.first().map_or(0, |segment| segment.len());
-            if rows * JOINED > MOST_ROWS || last.iter().any(|segment| segment.len() != rows) {
+            let last_segments = self.segments.get(first..).unwrap_or_default();
+            let rows = last_segments.first().map_or(0, |segment| segment.len());
+            if rows * JOINED > MOST_ROWS
+                || last_segments.iter().any(|segment| segment.len() != rows)
+            {
                 return;
             }
-            let gone = if first == 0 {
+            let dropped_rows = if first == 0 {
                 std::mem::take(&mut self.gone)
             } else {
                 0
             };
-            let skipped = std::iter::once(gone).chain(std::iter::repeat(0));
-            let parts: Vec<_> = last
+            let skipped = std::iter::once(dropped_rows).chain(std::iter::repeat(0));
+            let parts: Vec<_> = last_segments
                 .iter()
                 .zip(skipped)
-                .map(|(part, gone)| (part.as_ref(), gone..rows))
+                .map(|(part, dropped_rows)| (part.as_ref(), dropped_rows..rows))
                 .collect();
             let joined = Arc::new(Segment::join(&parts));
             self.segments.truncate(first);
@@ -337,7 +339,7 @@ impl AttackLog {
     fn sum(&self) -> RowSum {
         let segments = (0..)
             .zip(&self.segments)
-            .map(|(place, segment)| segment.sum_of(self.gone_of(place)..segment.len()).0);
+            .map(|(index, segment)| segment.sum_of(self.gone_of(index)..segment.len()).0);
         let sum = segments.fold(RowSum::default(), RowSum::plus);
         self.tail
             .iter()
@@ -416,8 +418,8 @@ impl AttackRow {
 /// The total size of User-Agent, account and first line. The first two are also stored in their
 /// displayed form.
 fn text_bytes([agent, account, line]: [&[u8]; 3]) -> u64 {
-    let searched = TextFilter::bytes_shown(agent) + TextFilter::bytes_shown(account);
-    (agent.len() + account.len() + line.len() + searched) as u64
+    let display_bytes = TextFilter::bytes_shown(agent) + TextFilter::bytes_shown(account);
+    (agent.len() + account.len() + line.len() + display_bytes) as u64
 }
 
 fn is_kept(accepted: Timestamp, now: Timestamp) -> bool {

@@ -159,36 +159,41 @@ impl Ruling {
     /// The outcome and its cause in plain words.
     pub fn sentence(&self, customer: &str) -> String {
         let address = self.address;
-        let place = format!("the systems of {customer}");
+        let systems_phrase = format!("the systems of {customer}");
         let outcome = match self.outcome {
-            Outcome::Open => format!("{address} is not blocked at {place}."),
+            Outcome::Open => format!("{address} is not blocked at {systems_phrase}."),
             Outcome::Allowed(network) => {
                 format!(
-                    "{address} reaches {place}: {} is on its allowlist.",
+                    "{address} reaches {systems_phrase}: {} is on its allowlist.",
                     shown(&network)
                 )
             }
             Outcome::Unblocked(_) => {
-                format!("{address} is unblocked at {place}, unless it attacks them again.")
+                format!("{address} is unblocked at {systems_phrase}, unless it attacks them again.")
             }
             Outcome::Denied(network) => {
                 format!(
-                    "{address} is dropped at {place}: {} is on its denylist.",
+                    "{address} is dropped at {systems_phrase}: {} is on its denylist.",
                     shown(&network)
                 )
             }
             Outcome::CountryDenied(country) => {
-                format!("{address} is dropped at {place}, which blocks the country {country}.")
+                format!(
+                    "{address} is dropped at {systems_phrase}, which blocks the country {country}."
+                )
             }
             Outcome::DeniedByProvider => {
                 format!("{address} is on the provider's denylist, which holds for all.")
             }
             Outcome::Blocked(until) => {
-                format!("{address} is blocked at {place} until {}.", moment(until))
+                format!(
+                    "{address} is blocked at {systems_phrase} until {}.",
+                    moment(until)
+                )
             }
             Outcome::PortsBlocked(until) => {
                 format!(
-                    "A phone at {address} is blocked at {place} until {}.",
+                    "A phone at {address} is blocked at {systems_phrase} until {}.",
                     moment(until)
                 )
             }
@@ -197,11 +202,13 @@ impl Ruling {
                 moment(until)
             ),
             Outcome::OnBlocklist => {
-                format!("{address} is dropped at {place}, since a public blocklist names it.")
+                format!(
+                    "{address} is dropped at {systems_phrase}, since a public blocklist names it."
+                )
             }
             Outcome::CountryDeniedByProvider(country) => {
                 format!(
-                    "{address} is dropped at {place}, since the provider blocks the country {country}."
+                    "{address} is dropped at {systems_phrase}, since the provider blocks the country {country}."
                 )
             }
         };
@@ -264,11 +271,12 @@ impl<'a> CustomerView<'a> {
             .denylist
             .rows_of(address, self.now)
             .filter(|row| {
-                row.system()
-                    .map_or_else(|| self.applies(row), |at| system.contains(&at))
-                    && self
-                        .views
-                        .is_hit_by(row, SocketAddr::new(address, phone.port()))
+                row.system().map_or_else(
+                    || self.applies(row),
+                    |blocked_system| system.contains(&blocked_system),
+                ) && self
+                    .views
+                    .is_hit_by(row, SocketAddr::new(address, phone.port()))
             });
         let only_watches = self.views.settings.current().mode == EnforcementMode::Watch
             || here.opened.is_some()
@@ -331,17 +339,17 @@ impl<'a> CustomerView<'a> {
             .iter()
             .copied()
             .chain(self.lists.unblocks(now).map(|(address, _)| address));
-        let of_known = known.flat_map(|address| {
+        let known_source_rows = known.flat_map(|address| {
             denylist
                 .rows_of(address, now)
                 .map(move |row| (address, row))
         });
-        let of_attackers = denylist
+        let attacker_rows = denylist
             .rows(now)
             .filter(is_own)
             .map(|row| (row.address, row));
-        let rows = of_known
-            .chain(of_attackers)
+        let rows = known_source_rows
+            .chain(attacker_rows)
             .filter(|(_, row)| self.applies(row));
         let rows = rows.map(|(address, row)| {
             (
@@ -434,12 +442,12 @@ impl<'a> CustomerView<'a> {
                 return Outcome::Denied(network);
             }
         }
-        let end = |is_meant: fn(Scope) -> bool| {
+        let latest_end = |scope_matches: fn(Scope) -> bool| {
             let timed = rows
                 .iter()
                 .filter(|row| row.sanction != Sanction::Permanent);
             timed
-                .filter(|row| is_meant(row.scope))
+                .filter(|row| scope_matches(row.scope))
                 .filter_map(|row| row.until)
                 .max()
         };
@@ -448,21 +456,21 @@ impl<'a> CustomerView<'a> {
         } else {
             here.country
         };
-        let of_provider = &self.views.settings.current().geo;
+        let provider_geo = &self.views.settings.current().geo;
         let outcomes = [
             self.lists
                 .unblock(address, self.now)
                 .map(|unblock| Outcome::Unblocked(unblock.until)),
-            end(Scope::is_whole).map(Outcome::Blocked),
+            latest_end(Scope::is_whole).map(Outcome::Blocked),
             country
                 .filter(|country| self.lists.geo.drops(*country))
                 .map(Outcome::CountryDenied),
             (here.feeds.is_some() && !here.is_known_source).then_some(Outcome::OnBlocklist),
             country
-                .filter(|country| of_provider.drops(*country))
+                .filter(|country| provider_geo.drops(*country))
                 .map(Outcome::CountryDeniedByProvider),
-            end(|scope| scope == Scope::AroundPhones).map(Outcome::AroundPhones),
-            end(|scope| scope.port().is_some()).map(Outcome::PortsBlocked),
+            latest_end(|scope| scope == Scope::AroundPhones).map(Outcome::AroundPhones),
+            latest_end(|scope| scope.port().is_some()).map(Outcome::PortsBlocked),
         ];
         outcomes
             .into_iter()

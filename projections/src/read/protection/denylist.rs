@@ -229,7 +229,7 @@ impl DenylistView {
                 let since = self
                     .allowed
                     .get(network, entry.at)
-                    .map_or(entry.at, |held| held.since);
+                    .map_or(entry.at, |existing| existing.since);
                 let row = AllowedRow {
                     since,
                     until: *until,
@@ -279,11 +279,12 @@ impl DenylistView {
             ..
         } = event;
         // An extended block keeps its start and its reason.
-        let held = self.blocks.blocks(*source).iter();
-        let mut held =
-            held.filter(|held| held.id == *block && held.scope == *scope && held.is_live(entry.at));
-        let detail = match held.next() {
-            Some(held) => held.detail.clone(),
+        let existing = self.blocks.blocks(*source).iter();
+        let mut existing = existing.filter(|existing| {
+            existing.id == *block && existing.scope == *scope && existing.is_live(entry.at)
+        });
+        let detail = match existing.next() {
+            Some(existing) => existing.detail.clone(),
             None => Detail::new(entry, network_of(*source, *scope), *block_count, reason),
         };
         self.put_block(*source, Block::of(event, detail), entry.at);
@@ -308,9 +309,9 @@ impl DenylistView {
             ),
         };
         let by = DeniedBy::of(reason);
-        let held = self.denied.get(network, entry.at);
-        if let Some(held) = held.filter(|held| held.by == by) {
-            detail.since = held.detail.since;
+        let existing = self.denied.get(network, entry.at);
+        if let Some(existing) = existing.filter(|existing| existing.by == by) {
+            detail.since = existing.detail.since;
         }
         self.put_denied(
             *network,
@@ -401,9 +402,9 @@ impl DenylistView {
             order,
             page,
         } = *query;
-        let is_all = text.is_none() && attack.is_none() && sanction.is_none();
+        let is_unfiltered = text.is_none() && attack.is_none() && sanction.is_none();
         let is_newest = sort == DenylistSort::Since && order == SortOrder::Descending;
-        (is_all && is_newest).then(|| self.newest(page, as_of, now))?
+        (is_unfiltered && is_newest).then(|| self.newest(page, as_of, now))?
     }
 
     /// The rows of a page. A row that was removed meanwhile is left out.

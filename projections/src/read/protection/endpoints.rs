@@ -74,13 +74,15 @@ impl Endpoints {
             .filter(fits)
             .map(|row| (key(row), row))
             .collect();
-        rows.sort_unstable_by(|(one, (first, _)), (two, (second, _))| {
-            let ordering = match order {
-                SortOrder::Ascending => one.cmp(two),
-                SortOrder::Descending => two.cmp(one),
-            };
-            ordering.then_with(|| first.cmp(second))
-        });
+        rows.sort_unstable_by(
+            |(left_key, (left_network, _)), (right_key, (right_network, _))| {
+                let ordering = match order {
+                    SortOrder::Ascending => left_key.cmp(right_key),
+                    SortOrder::Descending => right_key.cmp(left_key),
+                };
+                ordering.then_with(|| left_network.cmp(right_network))
+            },
+        );
         let total = rows.len();
         Found {
             items: rows
@@ -114,10 +116,10 @@ impl Endpoints {
         sums
     }
 
-    /// The addresses of the systems that `is_meant` selects.
-    pub(super) fn ranges_of(&self, is_meant: impl Fn(&Endpoint) -> bool) -> AddressRanges {
+    /// The addresses of the systems that `is_selected` accepts.
+    pub(super) fn ranges_of(&self, is_selected: impl Fn(&Endpoint) -> bool) -> AddressRanges {
         let mut ranges = Vec::new();
-        for (network, _) in self.iter().filter(|(_, endpoint)| is_meant(endpoint)) {
+        for (network, _) in self.iter().filter(|(_, endpoint)| is_selected(endpoint)) {
             self.push_own(network, &mut ranges);
         }
         ranges.sort_unstable();
@@ -135,10 +137,10 @@ impl Endpoints {
             if next < first {
                 ranges.push(((family, next), (family, first - 1)));
             }
-            let Some(behind) = end.checked_add(1) else {
+            let Some(after_inner) = end.checked_add(1) else {
                 return;
             };
-            next = behind;
+            next = after_inner;
         }
         if next <= last {
             ranges.push(((family, next), (family, last)));
@@ -165,10 +167,12 @@ impl AddressRanges {
     }
 
     pub(super) fn contains(&self, address: IpAddr) -> bool {
-        let place = place(address);
-        let behind = self.0.partition_point(|(first, _)| *first <= place);
-        let around = behind.checked_sub(1).and_then(|before| self.0.get(before));
-        around.is_some_and(|(_, last)| place <= *last)
+        let key = place(address);
+        let next_index = self.0.partition_point(|(first, _)| *first <= key);
+        let range = next_index
+            .checked_sub(1)
+            .and_then(|before| self.0.get(before));
+        range.is_some_and(|(_, last)| key <= *last)
     }
 }
 

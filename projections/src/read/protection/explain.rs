@@ -115,14 +115,14 @@ impl ReadModels {
             Some(_) => CountryAccess::Closed(IpNet::from(address)),
         };
         let blocks = Vec::from_iter(self.denylist.rows_of(address, now));
-        let held = AddressRules {
+        let rules = AddressRules {
             feeds: here.feeds,
             country_access,
             is_known_here: here.is_known_source,
             ..self.held(address, port, now)
         };
         let ruling = self.ruling_with(
-            held,
+            rules,
             &blocks,
             port.map(|port| SocketAddr::new(address, port)),
         );
@@ -134,13 +134,17 @@ impl ReadModels {
             | Verdict::SoftBlocked { .. }
             | Verdict::Free => None,
         };
-        let of_it = AttackFilter::kept_at(now).from(address);
+        let from_address = AttackFilter::kept_at(now).from(address);
         let newest = Page {
             skip: 0,
             take: MAX_SHOWN,
         };
-        let attacks = self.attacks.find(&of_it, AttackOrder::Newest, newest);
-        let hosts = self.attacks.count_by(&of_it, Dimension::Host, usize::MAX);
+        let attacks = self
+            .attacks
+            .find(&from_address, AttackOrder::Newest, newest);
+        let hosts = self
+            .attacks
+            .count_by(&from_address, Dimension::Host, usize::MAX);
         let notes: Vec<&NoteRow> = self.notes.about(address, now).collect();
         Explanation {
             address,
@@ -172,12 +176,13 @@ impl ReadModels {
     /// as a block of each port that it drops.
     fn ruling_with(
         &self,
-        mut held: AddressRules,
+        mut rules: AddressRules,
         blocks: &[DenylistRow<'_>],
-        asked: Option<SocketAddr>,
+        phone_address: Option<SocketAddr>,
     ) -> Ruling {
-        let around = || blocks.iter().filter(|row| self.spared_by(row).is_some());
-        let dropping = around().filter(|row| asked.is_some_and(|phone| self.is_hit_by(row, phone)));
+        let sparing_blocks = || blocks.iter().filter(|row| self.spared_by(row).is_some());
+        let dropping = sparing_blocks()
+            .filter(|row| phone_address.is_some_and(|phone| self.is_hit_by(row, phone)));
         let dropping = dropping.filter_map(|row| {
             Some(LiveBlock {
                 network: row.network(),
@@ -185,15 +190,15 @@ impl ReadModels {
                 until: row.until?,
             })
         });
-        held.ports.asked = dropping
-            .chain(held.ports.asked)
+        rules.ports.asked = dropping
+            .chain(rules.ports.asked)
             .max_by_key(|block| (block.sanction, block.until));
-        let mut ruling = precedence::ruling(&held);
-        for (_, why) in &mut ruling.passed {
-            if matches!(why, Passed::NoPortBlock | Passed::OtherPorts(_))
-                && around().next().is_some()
+        let mut ruling = precedence::ruling(&rules);
+        for (_, reason) in &mut ruling.passed {
+            if matches!(reason, Passed::NoPortBlock | Passed::OtherPorts(_))
+                && sparing_blocks().next().is_some()
             {
-                *why = Passed::AroundPhones;
+                *reason = Passed::AroundPhones;
             }
         }
         ruling

@@ -87,8 +87,8 @@ impl AttackHistory {
             count,
         }: &AttackCount,
     ) {
-        let held = self.counts.entry((*day, *host, *attack)).or_default();
-        *held = held.saturating_add(*count);
+        let total = self.counts.entry((*day, *host, *attack)).or_default();
+        *total = total.saturating_add(*count);
         while self.counts.len() > MAX_ATTACK_COUNTS {
             self.counts.pop_first();
         }

@@ -82,10 +82,10 @@ impl ReadModels {
 
     fn known_source_fits(&self, row: &KnownSourceRow<'_>, text: &TextFilter) -> bool {
         let system_fits = |system| {
-            let named = self.endpoints.of(system);
+            let endpoint = self.endpoints.of(system);
             text.matches_address(system)
-                || named.is_some_and(|named| {
-                    text.matches_text(&named.name) || text.matches_text(&named.customer_label)
+                || endpoint.is_some_and(|endpoint| {
+                    text.matches_text(&endpoint.name) || text.matches_text(&endpoint.customer_label)
                 })
         };
         text.matches_address(row.source())

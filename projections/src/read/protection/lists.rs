@@ -195,7 +195,7 @@ impl DenylistView {
     /// The entry of the other list that overrides a row or a part of it. The longest prefix wins,
     /// and the allowlist wins a tie. An automatic denial is overridden by every allowlist entry.
     pub fn shadow(&self, list: AddressList, row: &ListRow<'_>, now: Timestamp) -> Option<Shadow> {
-        let of = |network: IpNet| Shadow {
+        let shadow_of = |network: IpNet| Shadow {
             network,
             extent: if network.contains(&row.network) {
                 Extent::Whole
@@ -211,18 +211,18 @@ impl DenylistView {
                 };
                 denied
                     .find(|(network, denied)| decides((*network, denied.by)))
-                    .map(|(network, _)| of(network))
+                    .map(|(network, _)| shadow_of(network))
             }
             (AddressList::Deny, ListSource::Threshold) => self
                 .allowed
                 .covering(row.network.addr(), now)
                 .next()
-                .map(|(network, _)| of(network)),
+                .map(|(network, _)| shadow_of(network)),
             (AddressList::Deny, ListSource::Manual) => self
                 .allowed
                 .within(&row.network, now)
                 .next()
-                .map(|(network, _)| of(network)),
+                .map(|(network, _)| shadow_of(network)),
         }
     }
 }
@@ -293,25 +293,25 @@ impl ReadModels {
         networks: &[IpNet],
         now: Timestamp,
     ) -> bool {
-        let around = networks.iter().filter(|network| network.contains(&address));
-        let Some(&network) = around.max_by_key(|network| network.prefix_len()) else {
+        let covering = networks.iter().filter(|network| network.contains(&address));
+        let Some(&network) = covering.max_by_key(|network| network.prefix_len()) else {
             return false;
         };
-        let mut held = self.held(address, None, now);
+        let mut rules = self.held(address, None, now);
         match list {
             AddressList::Deny => {
-                let longer = held
+                let longer = rules
                     .denied
                     .filter(|(denied, _)| network.prefix_len() < denied.prefix_len());
-                held.denied = longer.or(Some((network, None)));
+                rules.denied = longer.or(Some((network, None)));
             }
-            AddressList::Allow if held.never.is_none() => {
+            AddressList::Allow if rules.never.is_none() => {
                 let mut others = self.denylist.allowed.covering(address, now);
                 let other = others.find(|(allowed, _)| !networks.contains(allowed));
-                held.allowed = other.map(|(allowed, row)| (allowed, row.until));
+                rules.allowed = other.map(|(allowed, row)| (allowed, row.until));
             }
             AddressList::Allow => return false,
         }
-        precedence::verdict(&held).drops()
+        precedence::verdict(&rules).drops()
     }
 }

@@ -96,11 +96,11 @@ impl<K: Ord + Copy> Newest<K> {
             first = first.saturating_add(1);
         }
         let rows = self.rows.iter_from(first).zip(first..);
-        let shown = rows
+        let visible_keys = rows
             .filter(|(_, position)| !positions.contains(position))
             .map(|((_, key), _)| key);
         Some(Found {
-            items: shown.take(page.take).collect(),
+            items: visible_keys.take(page.take).collect(),
             total: self.rows.len() - positions.len(),
         })
     }
@@ -150,17 +150,28 @@ mod tests {
     }
 
     /// The number of comparisons for reading the whole list, and for its last page.
-    fn cost(rows: u32, per: usize) -> (usize, usize) {
+    fn cost(rows: u32, page_size: usize) -> (usize, usize) {
         let list = list(rows);
         let hidden = || (0..4).map(|row| (Timestamp::ZERO, Counted(row * rows / 4)));
         let all = usize::try_from(rows).unwrap() - 4;
         let mut read = 0;
         let mut last = 0;
         COMPARED.set(0);
-        for skip in (0..all).step_by(per) {
+        for skip in (0..all).step_by(page_size) {
             let before = COMPARED.get();
-            let found = list.page(hidden(), Page { skip, take: per }).unwrap();
-            assert_eq!((found.items.len(), found.total), (per.min(all - skip), all));
+            let found = list
+                .page(
+                    hidden(),
+                    Page {
+                        skip,
+                        take: page_size,
+                    },
+                )
+                .unwrap();
+            assert_eq!(
+                (found.items.len(), found.total),
+                (page_size.min(all - skip), all)
+            );
             read += found.items.len();
             last = COMPARED.get() - before;
         }
@@ -190,8 +201,8 @@ mod tests {
             None,
             "before the restart"
         );
-        let most = u32::try_from(MAX_HIDDEN).unwrap();
-        for row in 0..=most {
+        let max_hidden = u32::try_from(MAX_HIDDEN).unwrap();
+        for row in 0..=max_hidden {
             list.add(
                 Timestamp::from_seconds(1),
                 Counted(row),
@@ -207,11 +218,11 @@ mod tests {
             Some(MAX_HIDDEN)
         );
         assert_eq!(
-            list.added_after(LogIndex::new(1 + u64::from(most)))
+            list.added_after(LogIndex::new(1 + u64::from(max_hidden)))
                 .map(Iterator::count),
             Some(1)
         );
-        let too_many = (0..=most).map(|row| (Timestamp::from_seconds(1), Counted(row)));
+        let too_many = (0..=max_hidden).map(|row| (Timestamp::from_seconds(1), Counted(row)));
         assert_eq!(list.page(too_many, Page::ALL), None, "a search is cheaper");
     }
 }

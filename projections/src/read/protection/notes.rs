@@ -170,11 +170,11 @@ mod tests {
     #[test]
     fn notes_are_bounded_and_the_oldest_make_room() {
         let mut log = NoteLog::default();
-        let most = u64::try_from(MAX_NOTES).unwrap();
-        for index in 1..=most + 2 {
+        let max_notes = u64::try_from(MAX_NOTES).unwrap();
+        for index in 1..=max_notes + 2 {
             log.add(note(index, 1));
         }
-        let now = Timestamp::from_seconds(most + 3);
+        let now = Timestamp::from_seconds(max_notes + 3);
         assert_eq!(
             (log.newest_first(now).count(), log.dropped()),
             (MAX_NOTES, 2)

@@ -43,13 +43,14 @@ impl<K: Ord + Copy> Hits<K> {
 
     /// The keys in this order. Equal rows are in order of their key.
     pub fn sorted(mut self, order: SortOrder) -> Vec<K> {
-        self.0.sort_unstable_by(|(one, key), (two, other)| {
-            let ordering = match order {
-                SortOrder::Ascending => one.cmp(two),
-                SortOrder::Descending => two.cmp(one),
-            };
-            ordering.then_with(|| key.cmp(other))
-        });
+        self.0
+            .sort_unstable_by(|(value, key), (other_value, other_key)| {
+                let ordering = match order {
+                    SortOrder::Ascending => value.cmp(other_value),
+                    SortOrder::Descending => other_value.cmp(value),
+                };
+                ordering.then_with(|| key.cmp(other_key))
+            });
         self.0.into_iter().map(|(_, key)| key).collect()
     }
 }
@@ -127,8 +128,8 @@ impl DenylistView {
         let mut count = 0;
         let mut last = search.place;
         match search.place {
-            Cursor::Blocks(behind) => {
-                for (address, blocks) in self.blocks.after(behind).take(CHUNK_ROWS) {
+            Cursor::Blocks(after) => {
+                for (address, blocks) in self.blocks.after(after).take(CHUNK_ROWS) {
                     let in_force = blocks
                         .iter()
                         .filter(|block| self.drops(address, block, now));
@@ -139,8 +140,8 @@ impl DenylistView {
                     last = Cursor::Blocks(Some(address));
                 }
             }
-            Cursor::Denied(behind) => {
-                for (network, denied) in self.denied.after(behind, now).take(CHUNK_ROWS) {
+            Cursor::Denied(after) => {
+                for (network, denied) in self.denied.after(after, now).take(CHUNK_ROWS) {
                     if self.is_in_force(network, denied.by, now) {
                         add(denied_row(network, denied));
                     }

@@ -253,7 +253,7 @@ impl Explanation<'_> {
         };
         let network = row.network();
         let is_network = network.prefix_len() < network.max_prefix_len();
-        let whole = if is_network {
+        let network_phrase = if is_network {
             format!(" with its network {network}")
         } else {
             String::new()
@@ -264,7 +264,7 @@ impl Explanation<'_> {
                 count => format!(", except for {},", counted(count as u64, "working phone")),
             };
             return format!(
-                "blocked{whole} at {system} only{except} {until} because {}",
+                "blocked{network_phrase} at {system} only{except} {until} because {}",
                 self.because(row)
             );
         }
@@ -279,7 +279,7 @@ impl Explanation<'_> {
             }
         };
         format!(
-            "blocked{on_ports}{whole} {until} because {}{reach}",
+            "blocked{on_ports}{network_phrase} {until} because {}{reach}",
             self.because(row)
         )
     }
@@ -314,7 +314,7 @@ impl Explanation<'_> {
     /// `tried 10 wrong passwords within a minute on 198.51.100.10 (bad-registrations, proven, 2
     /// hosts)`.
     fn describe_reason(&self, reason: &AttackReason) -> String {
-        let at = reason
+        let victim_phrase = reason
             .victim
             .map(|victim| format!(" on {victim}"))
             .unwrap_or_default();
@@ -325,7 +325,7 @@ impl Explanation<'_> {
             count => format!(", seen by {count} hosts"),
         };
         format!(
-            "{}{at} ({}, {evidence}{hosts})",
+            "{}{victim_phrase} ({}, {evidence}{hosts})",
             describe_attack(reason.rule, reason.count),
             reason.rule.name()
         )
@@ -340,7 +340,7 @@ impl Explanation<'_> {
                 .filter(|row| self.views.spared_by(row).is_some())
         };
         let block = self.block(rows().max_by_key(|row| row.until)?);
-        let more = match BTreeSet::from_iter(rows().map(DenylistRow::system))
+        let other_systems = match BTreeSet::from_iter(rows().map(DenylistRow::system))
             .len()
             .saturating_sub(1)
         {
@@ -350,15 +350,15 @@ impl Explanation<'_> {
                 counted(count as u64, "other system")
             ),
         };
-        let (first, verb) = self
+        let (preamble, verb) = self
             .nothing_dropped()
             .map_or((String::new(), "is"), |why| (why + " ", "would be"));
         let subject = self.subject();
         Some(match self.port {
             Some(_) => format!(
-                "{first}{subject} is let through, since a phone works from it. The address {verb} {block}.{more}"
+                "{preamble}{subject} is let through, since a phone works from it. The address {verb} {block}.{other_systems}"
             ),
-            None => format!("{first}{subject} {verb} {block}.{more}"),
+            None => format!("{preamble}{subject} {verb} {block}.{other_systems}"),
         })
     }
 

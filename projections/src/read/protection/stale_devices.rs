@@ -47,7 +47,7 @@ impl ReadModels {
         });
         newest
             .filter_map(|row| self.device_of(row))
-            .filter(|line| line.customer == customer)
+            .filter(|device| device.customer == customer)
             .collect()
     }
 
@@ -55,11 +55,11 @@ impl ReadModels {
     pub fn stale_devices_due(&self, now: Timestamp) -> Vec<Topic> {
         let since =
             |customer: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(customer));
-        let lines = self.first_devices_of_day(start_of_day(now), now.before(GATHERED_FOR));
+        let devices = self.first_devices_of_day(start_of_day(now), now.before(GATHERED_FOR));
         let waiting = BTreeSet::from_iter(
-            lines
-                .filter(|line| since(line.customer) <= line.at)
-                .map(|line| line.customer),
+            devices
+                .filter(|device| since(device.customer) <= device.at)
+                .map(|device| device.customer),
         );
         let topics = waiting.into_iter().map(|name| Topic::StaleDevices {
             customer: name.to_owned(),

@@ -119,9 +119,9 @@ impl SummaryView {
         latest: usize,
     ) -> Summary<'a> {
         let filter = AttackFilter::kept_at(now);
-        let kept = attacks.count_by(&filter, Dimension::Kind, AttackKind::ALL.len());
+        let kept_by_kind = attacks.count_by(&filter, Dimension::Kind, AttackKind::ALL.len());
         let kinds: Vec<KindCount> = AttackKind::ALL
-            .map(|kind| self.kind(kind, &kept, now))
+            .map(|kind| self.kind(kind, &kept_by_kind, now))
             .into();
         Summary {
             last_hour: kinds.iter().map(|kind| kind.last_hour).sum(),

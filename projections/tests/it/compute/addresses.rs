@@ -195,7 +195,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
             .collect::<Vec<_>>()
     };
     let before = macs(&cluster);
-    let to = |address| NicRequest {
+    let request_for = |address| NicRequest {
         address: Some(ip(address)),
         ..NicRequest::default()
     };
@@ -203,7 +203,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::ChangeAddress {
         server: pbx,
         address: ip("10.1.0.2"),
-        request: to("10.1.0.9"),
+        request: request_for("10.1.0.9"),
     });
     assert_eq!(
         cluster.nics("pbx"),
@@ -225,7 +225,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
         cluster.grant(ComputeCommand::ChangeAddress {
             server: pbx,
             address: ip("10.1.0.9"),
-            request: to("10.1.0.9")
+            request: request_for("10.1.0.9")
         }),
         []
     );

@@ -40,7 +40,7 @@ impl Cluster {
 
     /// Reports that `hacked` has guessed passwords.
     fn guess_at(&mut self, victim: IpAddr, scope: Scope, sanction: Sanction) -> Vec<Event> {
-        let CommandBody::Observe(AttackEvent::Observed(seen)) =
+        let CommandBody::Observe(AttackEvent::Observed(observed)) =
             attack(self.address_of("hacked"), Evidence::Proven, sanction)
         else {
             panic!("no attack");
@@ -51,7 +51,7 @@ impl Cluster {
                 AttackObserved {
                     victim,
                     scope,
-                    ..seen
+                    ..observed
                 }
                 .into(),
             ),
@@ -216,15 +216,18 @@ fn a_server_that_attacks_the_outside_has_one_mail_with_its_customer_and_no_block
         .waiting()
         .map(render)
         .collect();
-    let says = |words| {
+    let mail_contains = |text| {
         mails[0]
             .split_whitespace()
             .collect::<Vec<_>>()
             .join(" ")
-            .contains(words)
+            .contains(text)
     };
     assert!(
-        mails.len() == 1 && says("probably been broken into") && says("hacked") && says("alpha"),
+        mails.len() == 1
+            && mail_contains("probably been broken into")
+            && mail_contains("hacked")
+            && mail_contains("alpha"),
         "{mails:?}"
     );
     let sentence = views

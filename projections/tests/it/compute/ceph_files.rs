@@ -29,9 +29,9 @@ fn the_files_are_read_as_editors_and_ceph_write_them() {
     ] {
         let ring = keyring("mon.", "B") + &keyring("client.pbx", "A");
         for (config, ring) in [(windows(config), windows(&ring)), (config.to_owned(), ring)] {
-            let (pool, found) = read_ceph_files(&config, &ring, "rbd", None).unwrap();
+            let (pool, read_key) = read_ceph_files(&config, &ring, "rbd", None).unwrap();
             assert_eq!(
-                (&*pool.monitors, &*pool.user, found.0),
+                (&*pool.monitors, &*pool.user, read_key.0),
                 ("a b", "pbx", key("A")),
                 "{config}"
             );
@@ -73,10 +73,10 @@ fn what_would_be_more_than_a_value_is_refused_without_the_key() {
         (CONFIG, &ring.replace("==", ",x"), "rbd", "ceph_keyring"),
         (CONFIG, CONFIG, "rbd", "ceph_keyring"),
     ] {
-        let (found, text) = read_ceph_files(config, ring, pool, None).unwrap_err();
+        let (blamed_member, text) = read_ceph_files(config, ring, pool, None).unwrap_err();
         assert!(
-            found == member && !text.contains("AAAA") && !text.contains('\n'),
-            "{found}: {text}"
+            blamed_member == member && !text.contains("AAAA") && !text.contains('\n'),
+            "{blamed_member}: {text}"
         );
     }
 }

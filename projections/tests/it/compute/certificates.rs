@@ -161,7 +161,7 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
     cluster.certify().issue(3);
-    let next = |cluster: &Cluster| {
+    let next_names_to_order = |cluster: &Cluster| {
         Some(
             cluster
                 .state()
@@ -175,7 +175,7 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
     }
     cluster.world.pass(2 * DAY);
     assert_eq!(
-        next(&cluster).as_deref(),
+        next_names_to_order(&cluster).as_deref(),
         Some(NAME),
         "the renewal goes first"
     );
@@ -187,10 +187,13 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
         hook_problem: None,
         not_before: Some(cluster.after(DAY)),
     }));
-    assert_eq!(next(&cluster).as_deref(), Some(NAME));
-    assert_eq!(next(cluster.issue(90)), None);
+    assert_eq!(next_names_to_order(&cluster).as_deref(), Some(NAME));
+    assert_eq!(next_names_to_order(cluster.issue(90)), None);
     cluster.grant(add("a.example.net", None));
-    assert_eq!(next(&cluster).as_deref(), Some("a.example.net"));
+    assert_eq!(
+        next_names_to_order(&cluster).as_deref(),
+        Some("a.example.net")
+    );
 }
 
 #[test]
@@ -211,13 +214,13 @@ fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
     let names = issued.names.clone();
     let renew_at = window(1, 2).unwrap();
     for (serial, days) in [("another", 60), ("90", 1)] {
-        let new = RenewalRescheduled {
+        let rescheduled = RenewalRescheduled {
             server: server.clone(),
             names: names.clone(),
             serial: serial.to_owned(),
             renew_at,
         };
-        cluster.tell(CertificateCommand::Rescheduled(new));
+        cluster.tell(CertificateCommand::Rescheduled(rescheduled));
         assert_eq!(cluster.minutes_to_order() / (24 * 60), days);
     }
 }

@@ -964,7 +964,7 @@ fn no_command_changes_its_bytes() {
         .into_iter()
         .skip(1)
         .map(ComputeCommand::Remote);
-    let learnt = remote_reports()
+    let remote_report_commands = remote_reports()
         .into_iter()
         .skip(1)
         .map(ComputeCommand::RemoteReport);
@@ -972,7 +972,7 @@ fn no_command_changes_its_bytes() {
         .chain(commands())
         .chain(waits)
         .chain(remote)
-        .chain(learnt)
+        .chain(remote_report_commands)
         .chain(further_routing_commands())
         .chain(fencing_commands())
         .chain([ComputeCommand::TestCall {
@@ -998,13 +998,14 @@ fn no_command_changes_its_bytes() {
         "an older leader cannot read a changed command; add a variant instead: {missing:#?}"
     );
     // A line in a form that is only read holds the same command as a line that is sent.
-    for known in golden {
-        let byte = |at| u8::from_str_radix(&known[at..at + 2], 16).unwrap();
-        let bytes = Vec::from_iter((0..known.len()).step_by(2).map(byte));
-        let read = decode_command(&bytes).unwrap_or_else(|| panic!("{known} is no longer read"));
+    for golden_line in golden {
+        let byte = |at| u8::from_str_radix(&golden_line[at..at + 2], 16).unwrap();
+        let bytes = Vec::from_iter((0..golden_line.len()).step_by(2).map(byte));
+        let read =
+            decode_command(&bytes).unwrap_or_else(|| panic!("{golden_line} is no longer read"));
         assert!(
             lines.contains(&line(read)),
-            "{known} is read as another command"
+            "{golden_line} is read as another command"
         );
     }
 }
@@ -1026,7 +1027,7 @@ fn every_command_and_report_has_a_sample() {
     assert!(is_known(&[0, reports().len() - 1]) && !is_known(&[0, reports().len()]));
     let first_remote = commands_about_failovers()
         .last()
-        .and_then(|last| commands().iter().position(|one| one == last))
+        .and_then(|last| commands().iter().position(|command| command == last))
         .unwrap()
         + 1;
     let remote_forms = remote_commands().len() + RETIRED_REMOTE_COMMANDS;

@@ -85,40 +85,41 @@ impl Cluster {
         let (index, entry) = self.world.log.last().unwrap();
         let views = &self.world.views;
         assert_eq!(views.mail.outbox.queue(Channel::Webhook).waiting().len(), 0);
-        let enclosures = RenderContext {
+        let context = RenderContext {
             entry: Some(entry.clone()),
             ..RenderContext::default()
         };
-        let new = views
+        let new_messages = views
             .mail
             .outbox
             .queue(Channel::Mail)
             .waiting()
             .filter(|message| message.index == *index);
-        new.map(|message| {
-            assert_eq!(message.to.as_deref(), Some("noc@example.net"));
-            Writer::new(views, "https://console")
-                .render(message, &enclosures)
-                .unwrap()
-                .text()
-        })
-        .collect()
+        new_messages
+            .map(|message| {
+                assert_eq!(message.to.as_deref(), Some("noc@example.net"));
+                Writer::new(views, "https://console")
+                    .render(message, &context)
+                    .unwrap()
+                    .text()
+            })
+            .collect()
     }
 }
 
 #[track_caller]
-pub(super) fn expect(letters: &[String], words: &[&str]) {
-    let has_all = letters
+pub(super) fn expect(mails: &[String], expected_texts: &[&str]) {
+    let has_all = mails
         .iter()
-        .zip(words)
-        .all(|(letter, words)| letter.contains(words));
-    assert!(has_all && letters.len() == words.len(), "{letters:?}");
+        .zip(expected_texts)
+        .all(|(letter, expected_texts)| letter.contains(expected_texts));
+    assert!(has_all && mails.len() == expected_texts.len(), "{mails:?}");
 }
 
 #[test]
 fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
     let mut cluster = Cluster::new();
-    for (wanted, code, words) in [
+    for (wanted, code, expected_text) in [
         (
             Schedule {
                 cycle_minutes: 180,
@@ -186,7 +187,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
             "server",
         ),
     ] {
-        cluster.refuse(ComputeCommand::add_schedule(wanted), code, words);
+        cluster.refuse(ComputeCommand::add_schedule(wanted), code, expected_text);
     }
     cluster.grant(ComputeCommand::add_schedule(geo(2)));
     cluster.refuse(
@@ -236,7 +237,7 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
         );
         cluster.finish_runs();
         let runs = cluster.state().plan("geo").unwrap().runs.iter();
-        let found: Vec<_> = runs
+        let actual_runs: Vec<_> = runs
             .map(|run| {
                 (
                     run.slot.unwrap().to_string()[11..16].to_owned(),
@@ -246,7 +247,7 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
             })
             .collect();
         assert_eq!(
-            found,
+            actual_runs,
             Vec::from_iter(expected.map(|(slot, missed, skip)| (slot.to_owned(), missed, skip)))
         );
         assert_eq!(
@@ -378,31 +379,31 @@ fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
 fn a_point_goes_only_when_a_newer_one_is_whole_and_no_task_holds_it() {
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::add_schedule(geo(3)));
-    let mut made = Vec::new();
+    let mut points = Vec::new();
     for _ in 0..4 {
         cluster.run("geo");
-        made.push(cluster.task().point());
+        points.push(cluster.task().point());
     }
     assert_eq!(
         (cluster.points(TWO), cluster.points(ONE)),
-        (made[1..].to_vec(), made[2..].to_vec())
+        (points[1..].to_vec(), points[2..].to_vec())
     );
     cluster.grant(ComputeCommand::change_schedule(geo(1)));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
     cluster.work_until(Some(Step::Send));
     cluster.answer(trouble(ProblemCode::NoSpace));
-    assert_eq!(cluster.points(TWO), made[1..]);
-    cluster.grant(ComputeCommand::RestoreTest(made[2]));
+    assert_eq!(cluster.points(TWO), points[1..]);
+    cluster.grant(ComputeCommand::RestoreTest(points[2]));
     cluster.refuse(
-        ComputeCommand::RemovePoint(made[2]),
+        ComputeCommand::RemovePoint(points[2]),
         "still_in_use",
         "tasks at work",
     );
     cluster.run("geo");
     assert_eq!(
         (cluster.points(TWO).len(), cluster.points(TWO)[0]),
-        (2, made[2])
+        (2, points[2])
     );
 }
 
@@ -543,7 +544,7 @@ fn a_server_counts_as_failing_from_a_failed_copy_until_a_good_one() {
 #[test]
 fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
     let mut cluster = Cluster::mailing();
-    let at = |mbps: u64, limiter| {
+    let sent_at_rate = |mbps: u64, limiter| {
         Ok(sent(Rate {
             bytes: mbps * 1_000_000,
             millis: 8_000,
@@ -557,7 +558,7 @@ fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
         Limiter::Limit,
         Limiter::TooLittleData,
     ] {
-        assert_eq!(cluster.copy_with(at(19, limiter)), None);
+        assert_eq!(cluster.copy_with(sent_at_rate(19, limiter)), None);
     }
     for (hours, mbps, is_slow) in [
         (0, 25, None),
@@ -570,7 +571,7 @@ fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
     ] {
         cluster.world.pass(hours * HOUR);
         assert_eq!(
-            cluster.copy_with(at(mbps, Limiter::Link)),
+            cluster.copy_with(sent_at_rate(mbps, Limiter::Link)),
             is_slow,
             "{mbps} Mbps"
         );

@@ -103,8 +103,8 @@ fn routine_copies_keep_two_points_and_mark_the_older_ones_for_removal() {
         let leftovers = cluster
             .state()
             .leftovers()
-            .map(|(left, _)| left.clone())
-            .filter(|left| left.place.host == host);
+            .map(|(leftover, _)| leftover.clone())
+            .filter(|leftover| leftover.place.host == host);
         cluster.report(host, Report::SpentRemoved(leftovers.collect()));
     }
     assert_eq!(cluster.state().leftovers().count(), 0);

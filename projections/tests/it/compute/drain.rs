@@ -118,13 +118,17 @@ fn a_server_goes_where_its_points_are_and_else_to_the_most_free_memory() {
 fn a_drained_host_takes_no_server_until_it_is_undrained() {
     let mut cluster = Cluster::draining();
     cluster.finish_moves();
-    let there = || {
+    let create_on_drained_host = || {
         create(NewServer {
             host: Some(ONE),
             ..new("there")
         })
     };
-    cluster.refuse(there(), "host_draining", "palisade host undrain host1");
+    cluster.refuse(
+        create_on_drained_host(),
+        "host_draining",
+        "palisade host undrain host1",
+    );
     cluster.refuse(
         ComputeCommand::Move {
             server: cluster.pbx,
@@ -139,7 +143,7 @@ fn a_drained_host_takes_no_server_until_it_is_undrained() {
         host: ONE,
         idle_seconds: 600,
     });
-    cluster.grant(there());
+    cluster.grant(create_on_drained_host());
 }
 
 #[test]

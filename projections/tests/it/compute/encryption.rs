@@ -66,17 +66,17 @@ fn tunnels_with_a_public_end_are_encrypted_and_the_others_on_request() {
 fn clear_text_is_refused_only_once_both_hosts_encrypt() {
     let mut cluster = Cluster::new();
     cluster.see(&[BridgeState::Missing; 3]);
-    let seen = |cluster: &Cluster| {
+    let tunnel_state = |cluster: &Cluster| {
         (
             cluster.state().tunnels()[0].1,
             planned(cluster, PUBLIC).unwrap().peers[0].refuses_clear,
         )
     };
-    assert_eq!(seen(&cluster), (TunnelState::Clear, false));
+    assert_eq!(tunnel_state(&cluster), (TunnelState::Clear, false));
     cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
-    assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
+    assert_eq!(tunnel_state(&cluster), (TunnelState::Exposed, false));
     cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));
-    assert_eq!(seen(&cluster), (TunnelState::Encrypted, true));
+    assert_eq!(tunnel_state(&cluster), (TunnelState::Encrypted, true));
     assert!(
         cluster
             .report(TWO, sending(ONE, Some(KeySlot::Odd)))
@@ -101,7 +101,7 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
             }],
         }),
     );
-    assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
+    assert_eq!(tunnel_state(&cluster), (TunnelState::Exposed, false));
 }
 
 #[test]

@@ -420,23 +420,24 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
             .clone();
         cluster.lose(ONE);
         cluster.report(THREE, Report::FailOver(server));
-        let ran = Report::Fencing(projections::decide::FencingReport::RanAlone {
+        let ran_alone_report = Report::Fencing(projections::decide::FencingReport::RanAlone {
             server,
             pool,
             holder,
         });
-        assert_ne!(cluster.report(TWO, ran.clone()), []);
-        let left = cluster
+        assert_ne!(cluster.report(TWO, ran_alone_report.clone()), []);
+        let leftovers = cluster
             .state()
             .leftovers()
             .filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
-        let left = Vec::from_iter(
-            left.map(|(leftover, _)| (leftover.place.host, leftover.remains.kept_as().is_some())),
+        let leftovers = Vec::from_iter(
+            leftovers
+                .map(|(leftover, _)| (leftover.place.host, leftover.remains.kept_as().is_some())),
         );
         assert_eq!(
-            (cluster.server("pbx").place.host, left),
+            (cluster.server("pbx").place.host, leftovers),
             (winner, vec![(loser, true)])
         );
-        assert_eq!(cluster.report(TWO, ran), []);
+        assert_eq!(cluster.report(TWO, ran_alone_report), []);
     }
 }

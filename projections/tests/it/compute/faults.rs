@@ -18,8 +18,8 @@ fn uplink() -> HostFault {
 }
 
 impl Cluster {
-    pub(super) fn note_fault(&mut self, host: HostId, fault: HostFault, is_there: bool) {
-        let report = self.state().fault_report(host, fault, is_there).unwrap();
+    pub(super) fn note_fault(&mut self, host: HostId, fault: HostFault, is_present: bool) {
+        let report = self.state().fault_report(host, fault, is_present).unwrap();
         assert_ne!(self.report(host, report), []);
     }
 
@@ -47,8 +47,8 @@ impl Cluster {
         ping: impl Fn(u64) -> Option<(u64, bool, bool)>,
     ) -> Option<u64> {
         let mut stalls = Stalls::default();
-        (0..60).find(|at| {
-            let progress = ping(*at).map(|(applied, is_behind, misses_renewals)| {
+        (0..60).find(|second| {
+            let progress = ping(*second).map(|(applied, is_behind, misses_renewals)| {
                 (
                     ONE,
                     Progress {
@@ -58,9 +58,9 @@ impl Cluster {
                     },
                 )
             });
-            stalls.follow(progress.into_iter(), seconds(*at));
+            stalls.follow(progress.into_iter(), seconds(*second));
             !stalls
-                .due(self.state(), seconds(elected), seconds(*at))
+                .due(self.state(), seconds(elected), seconds(*second))
                 .is_empty()
         })
     }
@@ -190,18 +190,18 @@ fn a_fault_that_all_hosts_share_or_a_manual_job_moves_nothing() {
 
 #[test]
 fn the_death_of_the_last_host_with_an_uplink_makes_no_shared_fault_of_older_ones() {
-    for (earlier, is_shared) in [(60, false), (5, true)] {
+    for (seconds_earlier, is_shared) in [(60, false), (5, true)] {
         let mut cluster = Cluster::protected(Automatic);
         for host in [TWO, THREE] {
             cluster.note_fault(host, uplink(), true);
         }
-        cluster.world.pass(earlier);
+        cluster.world.pass(seconds_earlier);
         cluster.lose(ONE);
         let hold = cluster.failover("pbx").unwrap().err();
         assert_eq!(
             hold,
             (!is_shared).then_some(FailoverHold::NoTarget),
-            "{earlier}"
+            "{seconds_earlier}"
         );
     }
 }
@@ -223,7 +223,7 @@ fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
 fn no_server_goes_to_a_host_that_could_not_serve_it() {
     let mut cluster = Cluster::new();
     let pool = HostFault::Pool(cluster.server("pbx").place.pool.clone());
-    for (fault, words) in [
+    for (fault, expected_text) in [
         (uplink(), "does not reach the network lan"),
         (HostFault::Stalled, "has stalled"),
         (pool, "cannot write"),
@@ -235,7 +235,7 @@ fn no_server_goes_to_a_host_that_could_not_serve_it() {
                 to: Some(TWO),
             },
             "host_not_ready",
-            words,
+            expected_text,
         );
         cluster.note_fault(TWO, fault, false);
     }

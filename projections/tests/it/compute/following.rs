@@ -31,11 +31,11 @@ impl Cluster {
 
     /// The kinds of snapshots on a host, the oldest first.
     fn purposes(&self, host: HostId) -> Vec<SnapshotPurpose> {
-        let there = self
+        let points_on_host = self
             .state()
             .points()
             .filter(|point| point.place.host == host);
-        there.map(|point| point.purpose.clone()).collect()
+        points_on_host.map(|point| point.purpose.clone()).collect()
     }
 }
 

@@ -244,12 +244,12 @@ fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was
         ("busybox", Vec::new(), false),
     ] {
         let mut cluster = Cluster::new();
-        let mut offer = capabilities();
-        offer.templates[0].name = template.to_owned();
+        let mut host_capabilities = capabilities();
+        host_capabilities.templates[0].name = template.to_owned();
         cluster.report(
             ONE,
             Report::Capabilities {
-                capabilities: Some(offer),
+                capabilities: Some(host_capabilities),
                 lease_seconds: 20,
             },
         );

@@ -158,10 +158,10 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
         change: ServerChange::default(),
         options: vec![ServerOption::TimeZone(name.to_owned())],
     };
-    let wrong = zone("../../etc/shadow");
-    let right = zone("Europe/Berlin");
-    cluster.refuse(wrong, "invalid_value", "such as Europe/Berlin");
-    cluster.grant(right);
+    let invalid_zone = zone("../../etc/shadow");
+    let valid_zone = zone("Europe/Berlin");
+    cluster.refuse(invalid_zone, "invalid_value", "such as Europe/Berlin");
+    cluster.grant(valid_zone);
     let config = cluster.next_start();
     assert_eq!(
         (config.name_servers, config.nic.unwrap().has_nat),

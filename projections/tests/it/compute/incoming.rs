@@ -116,11 +116,11 @@ fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_ba
         label: Some("before".to_owned()),
         ..found(9, point, &new.spec)
     };
-    let copies = RemoteCommand::AdoptPoints {
+    let adopt_points = RemoteCommand::AdoptPoints {
         pool: main_pool(TWO),
         points: vec![labelled(1), labelled(2), found(8, 3, &new.spec)],
     };
-    cluster.ask_remote(copies.clone()).unwrap();
+    cluster.ask_remote(adopt_points.clone()).unwrap();
     let purposes = Vec::from_iter(cluster.state().points().map(|point| point.purpose.clone()));
     let backup = SnapshotPurpose::Backup("from-main".to_owned());
     assert_eq!(
@@ -131,5 +131,5 @@ fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_ba
             backup
         ]
     );
-    assert_eq!(cluster.ask_remote(copies).unwrap(), []);
+    assert_eq!(cluster.ask_remote(adopt_points).unwrap(), []);
 }

@@ -245,15 +245,15 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
         cluster.task().epoch < cluster.server("vm").epoch,
         "only a later epoch continues the machine"
     );
-    let left = Vec::from_iter(
+    let leftover = Vec::from_iter(
         cluster
             .state()
             .leftovers()
-            .map(|(left, _)| (left.place.host, left.remains)),
+            .map(|(leftover, _)| (leftover.place.host, leftover.remains)),
     );
     assert!(
-        matches!(left[..], [(TWO, LeftoverKind::Diverged(..))]),
-        "{left:?}"
+        matches!(leftover[..], [(TWO, LeftoverKind::Diverged(..))]),
+        "{leftover:?}"
     );
 }
 
@@ -271,15 +271,15 @@ fn a_silent_target_is_outwaited_and_keeps_what_the_machine_may_have_written() {
     };
     assert!(planned.after.as_secs() > 20);
     cluster.report(THREE, lapsed);
-    let left = Vec::from_iter(
+    let leftover = Vec::from_iter(
         cluster
             .state()
             .leftovers()
-            .map(|(left, _)| (left.server, left.place.host, left.remains)),
+            .map(|(leftover, _)| (leftover.server, leftover.place.host, leftover.remains)),
     );
     assert!(
-        matches!(left[..], [(id, TWO, LeftoverKind::Diverged(..))] if id == server),
-        "{left:?}"
+        matches!(leftover[..], [(id, TWO, LeftoverKind::Diverged(..))] if id == server),
+        "{leftover:?}"
     );
     assert_eq!(cluster.server("vm").place.host, ONE);
 }

@@ -15,17 +15,18 @@ impl Cluster {
 
     /// The volumes that hosts have to remove or to keep as a snapshot.
     fn volumes_left(&self) -> Vec<(HostId, bool)> {
-        let left = self
+        let leftover = self
             .state()
             .leftovers()
-            .filter(|(left, _)| !matches!(left.remains, LeftoverKind::Snapshot(_)));
-        left.map(|(left, _)| {
-            (
-                left.place.host,
-                matches!(left.remains, LeftoverKind::Diverged(..)),
-            )
-        })
-        .collect()
+            .filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
+        leftover
+            .map(|(leftover, _)| {
+                (
+                    leftover.place.host,
+                    matches!(leftover.remains, LeftoverKind::Diverged(..)),
+                )
+            })
+            .collect()
     }
 }
 
@@ -53,7 +54,7 @@ fn a_target_that_fails_its_check_stops_nothing() {
 
 #[test]
 fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy() {
-    let full = || {
+    let full_transfer = || {
         let fallback = Some("the target refused the changes".to_owned());
         Ok(Output::Sent(Transfer {
             base: None,
@@ -64,7 +65,7 @@ fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy()
     };
     let mut cluster = Cluster::new();
     cluster.move_until(Step::SecondSend);
-    cluster.answer(full());
+    cluster.answer(full_transfer());
     assert!(
         cluster
             .why_failed()
@@ -77,7 +78,7 @@ fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy()
         grace_seconds: None,
     });
     cluster.move_until(Step::SecondSend);
-    cluster.answer(full());
+    cluster.answer(full_transfer());
     cluster.work_until(Some(Step::Start));
     assert!(
         matches!(cluster.actions(TWO)[0], Action::Report(_)),
@@ -118,10 +119,14 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
         (cluster.server("pbx").place.host, cluster.volumes_left()),
         (ONE, vec![(TWO, true)])
     );
-    let sent = [Task::point, Task::second_point, Task::last_point].map(|id| id(&cluster.task()));
-    let is_reused = |left: &Leftover| matches!(left.remains, LeftoverKind::Diverged(_, id) if sent.contains(&id));
+    let sent_points =
+        [Task::point, Task::second_point, Task::last_point].map(|id| id(&cluster.task()));
+    let is_reused = |leftover: &Leftover| matches!(leftover.remains, LeftoverKind::Diverged(_, id) if sent_points.contains(&id));
     assert!(
-        !cluster.state().leftovers().any(|(left, _)| is_reused(left)),
+        !cluster
+            .state()
+            .leftovers()
+            .any(|(leftover, _)| is_reused(leftover)),
         "the target's data needs a new snapshot"
     );
     assert!(matches!(
@@ -243,7 +248,7 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
         grace_seconds: 1,
         took_millis: 1,
     });
-    let doubts: [&dyn Fn(&mut Cluster); 3] = [
+    let uncertain_starts: [&dyn Fn(&mut Cluster); 3] = [
         &|cluster| {
             for _ in 0..4 {
                 cluster.answer(trouble(ProblemCode::EnginesUnreachable));
@@ -258,10 +263,10 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
             cluster.answer(Ok(was_running.clone()));
         },
     ];
-    for doubt in doubts {
+    for make_start_uncertain in uncertain_starts {
         let mut cluster = Cluster::new();
         cluster.move_until(Step::Start);
-        doubt(&mut cluster);
+        make_start_uncertain(&mut cluster);
         assert_eq!(
             (cluster.server("pbx").place.host, cluster.volumes_left()),
             (TWO, vec![(ONE, true)])

@@ -314,7 +314,7 @@ fn a_customers_network_is_closed_to_others_until_it_is_opened() {
     let (mut cluster, server) = with_customers();
     cluster.grant(own_network("na", "10.2.0.0/24", "acme"));
     cluster.grant(own_network("nb", "10.3.0.0/24", "bravo"));
-    let open = |cluster: &Cluster, server| {
+    let reachable_networks = |cluster: &Cluster, server| {
         let planned = isolation(cluster.state(), ONE, ClusterPorts::default());
         let reach = planned
             .servers
@@ -327,8 +327,8 @@ fn a_customers_network_is_closed_to_others_until_it_is_opened() {
     };
     assert_eq!(
         (
-            open(&cluster, server).as_deref(),
-            open(&cluster, cluster.pbx)
+            reachable_networks(&cluster, server).as_deref(),
+            reachable_networks(&cluster, cluster.pbx)
         ),
         (Some("10.2.0.0/24"), None)
     );
@@ -340,13 +340,16 @@ fn a_customers_network_is_closed_to_others_until_it_is_opened() {
         },
     ));
     assert_eq!(
-        open(&cluster, server).as_deref(),
+        reachable_networks(&cluster, server).as_deref(),
         Some("10.2.0.0/24 10.3.0.0/24")
     );
 }
 
-fn set_reach(typed: &[&str]) -> ComputeCommand {
-    let reaches = typed.iter().map(|text| text.parse().unwrap()).collect();
+fn set_reach(rule_texts: &[&str]) -> ComputeCommand {
+    let reaches = rule_texts
+        .iter()
+        .map(|text| text.parse().unwrap())
+        .collect();
     ComputeCommand::Routing(RoutingCommand::SetReach {
         network: "lan".to_owned(),
         rules: reaches,
@@ -362,13 +365,13 @@ fn dropped_packets_are_shown_until_they_are_opened_and_a_range_opens_no_host() {
         ONE,
         Report::Filtered(vec![(cluster.pbx, vec![host, gateway])]),
     );
-    let shown =
+    let visible_drops =
         |cluster: &Cluster| Vec::from_iter(cluster.state().filtered_packets(cluster.server("pbx")));
-    assert_eq!(shown(&cluster), [host, gateway]);
+    assert_eq!(visible_drops(&cluster), [host, gateway]);
     cluster.grant(set_reach(&["192.168.1.0/24", "hosts:23"]));
-    assert_eq!(shown(&cluster), [host]);
+    assert_eq!(visible_drops(&cluster), [host]);
     cluster.grant(set_reach(&["192.168.1.2:22"]));
-    assert_eq!(shown(&cluster), [gateway]);
+    assert_eq!(visible_drops(&cluster), [gateway]);
     let planned =
         projections::plan::guard::guard(cluster.state(), engine_protocol::Guard::default());
     assert_eq!(
@@ -380,22 +383,22 @@ fn dropped_packets_are_shown_until_they_are_opened_and_a_range_opens_no_host() {
 #[test]
 fn a_guest_cannot_fill_the_log_with_what_its_filter_drops() {
     let mut cluster = Cluster::new();
-    let report = |cluster: &mut Cluster, lasts: &[u8]| {
-        let packets = lasts
+    let report = |cluster: &mut Cluster, last_octets: &[u8]| {
+        let packets = last_octets
             .iter()
-            .map(|last| Filtered::Address([10, 9, 0, *last].into()))
+            .map(|last_octet| Filtered::Address([10, 9, 0, *last_octet].into()))
             .collect();
         cluster
             .report(ONE, Report::Filtered(vec![(cluster.pbx, packets)]))
             .len()
     };
     assert_eq!(
-        [&[1][..], &[1], &[1, 2], &[3]].map(|lasts| report(&mut cluster, lasts)),
+        [&[1][..], &[1], &[1, 2], &[3]].map(|last_octets| report(&mut cluster, last_octets)),
         [1, 0, 1, 0]
     );
     cluster.grant(set_option(cluster.pbx, allow("10.9.0.1")));
-    let shown = Vec::from_iter(cluster.state().filtered_packets(cluster.server("pbx")));
-    assert_eq!(shown, [Filtered::Address(address("10.9.0.2"))]);
+    let visible_drops = Vec::from_iter(cluster.state().filtered_packets(cluster.server("pbx")));
+    assert_eq!(visible_drops, [Filtered::Address(address("10.9.0.2"))]);
     cluster.world.pass(601);
     assert_eq!(report(&mut cluster, &[3]), 1);
 }

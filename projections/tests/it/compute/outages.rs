@@ -82,9 +82,9 @@ fn a_failover_is_one_outage_that_only_the_new_host_ends() {
     );
     assert_eq!(record.calls_cut, Some(2));
     let month = cluster.state().usage().month_at(now);
-    let down = cluster.state().downtime(month, SYSTEM, cluster.pbx, now);
+    let downtime = cluster.state().downtime(month, SYSTEM, cluster.pbx, now);
     assert_eq!(
-        (down.unplanned, down.planned),
+        (downtime.unplanned, downtime.planned),
         (record.length(now), Duration::ZERO)
     );
 }
@@ -115,17 +115,17 @@ fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
         causes,
         [(OutageCause::Stopped, None), (OutageCause::Move, None)]
     );
-    let down = cluster.state().downtime(
+    let downtime = cluster.state().downtime(
         cluster.state().usage().month_at(now),
         SYSTEM,
         cluster.pbx,
         now,
     );
     assert_eq!(
-        (down.planned, down.stopped),
+        (downtime.planned, downtime.stopped),
         (records[1].length(now), records[0].length(now))
     );
-    assert_eq!(down.availability(down.planned * 3), Some(0.75));
+    assert_eq!(downtime.availability(downtime.planned * 3), Some(0.75));
 }
 
 #[test]
@@ -136,15 +136,15 @@ fn a_server_of_a_silent_host_is_unknown_and_not_up() {
     cluster.lose(ONE);
     cluster.world.pass(100);
     let now = cluster.world.now;
-    let down = cluster.state().downtime(
+    let downtime = cluster.state().downtime(
         cluster.state().usage().month_at(now),
         SYSTEM,
         cluster.pbx,
         now,
     );
     assert!(
-        down.unplanned.is_zero() && down.unknown >= Duration::from_secs(100),
-        "{down:?}"
+        downtime.unplanned.is_zero() && downtime.unknown >= Duration::from_secs(100),
+        "{downtime:?}"
     );
 }
 
@@ -152,7 +152,7 @@ fn a_server_of_a_silent_host_is_unknown_and_not_up() {
 fn a_takeover_leads_back_to_the_loss_of_its_host() {
     let mut cluster = serving();
     cluster.fail_over();
-    let last = |kind: Kind| {
+    let last_index_of = |kind: Kind| {
         let mut log = cluster.world.log.iter().rev();
         log.find(|(_, entry)| {
             entry
@@ -165,12 +165,12 @@ fn a_takeover_leads_back_to_the_loss_of_its_host() {
     };
     let causes = &cluster.world.views.causes;
     assert_eq!(
-        causes.of(last(Kind::TaskEnded)),
-        Some(last(Kind::TaskStarted))
+        causes.of(last_index_of(Kind::TaskEnded)),
+        Some(last_index_of(Kind::TaskStarted))
     );
     assert_eq!(
-        causes.of(last(Kind::TaskStarted)),
-        Some(last(Kind::HostInactive))
+        causes.of(last_index_of(Kind::TaskStarted)),
+        Some(last_index_of(Kind::HostInactive))
     );
-    assert_eq!(causes.of(last(Kind::HostInactive)), None);
+    assert_eq!(causes.of(last_index_of(Kind::HostInactive)), None);
 }

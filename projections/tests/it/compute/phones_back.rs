@@ -13,8 +13,8 @@ use projections::plan::resets;
 use super::*;
 
 fn count(back: u32, missing: &[u32]) -> PhonesBack {
-    let office = |(last, phones): (u8, &u32)| MissingOffice {
-        address: [203, 0, 113, last].into(),
+    let office = |(last_octet, phones): (u8, &u32)| MissingOffice {
+        address: [203, 0, 113, last_octet].into(),
         phones: *phones,
     };
     let offices = (7..).zip(missing).map(office).collect();
@@ -290,7 +290,7 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
         .render(message, &context)
         .unwrap()
         .text();
-    for words in [
+    for expected_text in [
         "2 of 2 servers of",
         "second: 12 of 20 phones are back",
         "5 at 203.0.113.7, 3 at 203.0.113.8",
@@ -299,7 +299,7 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
             text.split_whitespace()
                 .collect::<Vec<_>>()
                 .join(" ")
-                .contains(words),
+                .contains(expected_text),
             "{text}"
         );
     }
@@ -307,8 +307,8 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
 
 #[test]
 fn a_missing_office_is_a_fault_once_the_wait_is_over_and_a_single_laptop_is_none() {
-    let judge = |count: PhonesBack, run| {
-        PhoneFacts::judge_return(Some(&count), Some(Duration::from_secs(run)))
+    let judge = |count: PhonesBack, uptime_seconds| {
+        PhoneFacts::judge_return(Some(&count), Some(Duration::from_secs(uptime_seconds)))
     };
     assert_eq!(judge(count(9, &[2]), 100), Outcome::Unknown);
     assert_eq!(judge(count(9, &[2]), 145), Outcome::Fails(count(9, &[2])));

@@ -21,10 +21,10 @@ impl Cluster {
         self.back_up_after(Output::TestBooted(answers_sip), check);
     }
 
-    fn back_up_after(&mut self, asked: Output, check: Result<Output, Problem>) {
+    fn back_up_after(&mut self, original_result: Output, check: Result<Output, Problem>) {
         self.grant(ComputeCommand::Run("nightly".to_owned()));
         self.due();
-        self.answer(Ok(asked));
+        self.answer(Ok(original_result));
         self.work_until(None);
         self.work_until(Some(Step::Try));
         self.answer(check);
@@ -115,8 +115,8 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     );
     cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[4]));
     cluster.work_until(Some(Step::Try));
-    let expects = |action: &Action| matches!(action, Action::Request(EngineRequest::TestBoot(_, tried), _) if tried.expects_sip);
-    assert!(cluster.actions(THREE).iter().any(expects));
+    let expects_sip = |action: &Action| matches!(action, Action::Request(EngineRequest::TestBoot(_, test_boot), _) if test_boot.expects_sip);
+    assert!(cluster.actions(THREE).iter().any(expects_sip));
 }
 
 #[test]
@@ -321,7 +321,7 @@ fn a_job_whose_target_the_cluster_chooses_waits_for_its_start_time_too() {
 }
 
 fn expect_first_run_at_start_time(job: Schedule) {
-    let next = |cluster: &Cluster| {
+    let next_run_time = |cluster: &Cluster| {
         cluster
             .state()
             .plan("geo")
@@ -344,20 +344,20 @@ fn expect_first_run_at_start_time(job: Schedule) {
         awaits_start_time: true,
         failover: None,
     }));
-    assert_eq!(next(&cluster), "23:15");
+    assert_eq!(next_run_time(&cluster), "23:15");
     cluster.grant(ComputeCommand::change_schedule(Schedule {
         limit_mbps: Some(9),
         ..schedule
     }));
     cluster.world.pass(13 * 3_600);
     assert_eq!(
-        (cluster.due(), next(&cluster)),
+        (cluster.due(), next_run_time(&cluster)),
         (vec![], "23:15".to_owned())
     );
     cluster.world.pass(3_600);
     cluster.finish_runs();
     assert_eq!(
-        (cluster.last_run("geo").missed, next(&cluster)),
+        (cluster.last_run("geo").missed, next_run_time(&cluster)),
         (0, "03:15".to_owned())
     );
 }

@@ -10,8 +10,8 @@ fn tcp(first: u16, last: u16) -> Vec<(Protocol, PortRange)> {
     vec![(Protocol::Tcp, PortRange { first, last })]
 }
 
-fn sources(typed: &[&str]) -> Vec<OpenTo> {
-    typed.iter().map(|source| source.parse().unwrap()).collect()
+fn sources(texts: &[&str]) -> Vec<OpenTo> {
+    texts.iter().map(|source| source.parse().unwrap()).collect()
 }
 
 fn open(first: u16, last: u16, from: &[&str]) -> PortsChange {
@@ -135,7 +135,7 @@ fn a_change_that_cannot_hold_is_refused_with_the_reason() {
     let scattered = Vec::from_iter((1..=64).flat_map(|number| tcp(100 * number, 100 * number)));
     let networks =
         Vec::from_iter((0..=255).map(|number| format!("10.0.{number}.0/24").parse().unwrap()));
-    for (change, words) in [
+    for (change, expected_text) in [
         (open(0, 22, &[]), "is no port or range"),
         (close(23, 22, &[]), "is no port or range"),
         (
@@ -184,7 +184,7 @@ fn a_change_that_cannot_hold_is_refused_with_the_reason() {
             .ask(cluster.ports_command(change))
             .unwrap_err()
             .to_string();
-        assert!(refusal.contains(words), "{refusal}");
+        assert!(refusal.contains(expected_text), "{refusal}");
     }
     assert_eq!(cluster.ports_of("pbx"), before);
 }
@@ -228,12 +228,12 @@ fn only_a_telephone_template_begins_closed_and_only_once_all_hosts_can_close_it(
         (Level::new(17), "asterisk", "others=open"),
     ] {
         let mut cluster = Cluster::at_level(level);
-        let mut offer = capabilities();
-        offer.templates[0].name = template.to_owned();
+        let mut host_capabilities = capabilities();
+        host_capabilities.templates[0].name = template.to_owned();
         cluster.report(
             ONE,
             Report::Capabilities {
-                capabilities: Some(offer),
+                capabilities: Some(host_capabilities),
                 lease_seconds: 20,
             },
         );
@@ -263,9 +263,10 @@ fn a_clone_and_the_restore_of_an_older_backup_have_the_latest_rules() {
 #[test]
 fn a_manifest_carries_the_largest_rules_and_an_import_checks_them() {
     let mut source = Cluster::new();
-    let long = |number: u16| format!("2001:1db8:1111:2222:3333:4444:5555:{}000/116", number + 1);
+    let long_network =
+        |number: u16| format!("2001:1db8:1111:2222:3333:4444:5555:{}000/116", number + 1);
     for number in 0..64 {
-        let networks = [0, 1, 2, 3].map(long);
+        let networks = [0, 1, 2, 3].map(long_network);
         source.change_ports(open(
             100 * number + 1,
             100 * number + 2,

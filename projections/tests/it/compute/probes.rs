@@ -6,14 +6,14 @@ use super::*;
 
 const STRANGER: Mac = Mac([2, 9, 9, 9, 9, 9]);
 
-fn address(last: u8) -> IpAddr {
-    [10, 1, 0, last].into()
+fn address(last_octet: u8) -> IpAddr {
+    [10, 1, 0, last_octet].into()
 }
 
 fn probed(command: ComputeCommand, answers: &[(u8, Option<Mac>)]) -> ComputeCommand {
     let answers = answers
         .iter()
-        .map(|(last, holder)| (address(*last), *holder))
+        .map(|(last_octet, holder)| (address(*last_octet), *holder))
         .collect();
     ComputeCommand::Probed(Box::new(Probed {
         claim: AddressClaim::of(command).unwrap(),
@@ -114,11 +114,11 @@ fn only_a_machine_that_answers_for_addresses_far_apart_is_a_proxy() {
     let lan = cluster.state().network("lan").unwrap();
     let controls = cluster.state().control_addresses(lan);
     assert_eq!(controls, [51, 102, 153, 204].map(address));
-    let is_proxy = |last, answered: &[IpAddr], mac| {
-        let of_controls = Vec::from_iter(answered.iter().map(|control| (*control, mac)));
+    let is_proxy = |last_octet, answered: &[IpAddr], mac| {
+        let control_answers = Vec::from_iter(answered.iter().map(|control| (*control, mac)));
         cluster
             .state()
-            .is_answer_of_proxy(lan, (address(last), STRANGER), &of_controls)
+            .is_answer_of_proxy(lan, (address(last_octet), STRANGER), &control_answers)
     };
     assert!(is_proxy(3, &controls, STRANGER));
     assert!(

@@ -69,17 +69,17 @@ impl Cluster {
                 customer: customer.to_owned(),
             }));
         }
-        let give = |to: &str, server| ComputeCommand::Customer {
+        let transfer_to = |to: &str, server| ComputeCommand::Customer {
             name: to.to_owned(),
             command: CustomerCommand::TakeServer(server),
         };
-        self.grant(give("alpha", self.pbx));
+        self.grant(transfer_to("alpha", self.pbx));
         self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames {
             customer: "alpha".to_owned(),
             names: vec![NAME.to_owned()],
         }));
         self.certify();
-        self.grant(give("bravo", self.pbx));
+        self.grant(transfer_to("bravo", self.pbx));
     }
 }
 
@@ -195,7 +195,7 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
 
 #[test]
 fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise() {
-    let theirs = Cluster::reachable().0.server("pbx").profile.clone();
+    let source_profile = Cluster::reachable().0.server("pbx").profile.clone();
     let mut site = Cluster::as_site(None);
     let policy = site
         .state()
@@ -206,7 +206,11 @@ fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise(
         .policy()
         .unwrap()
         .clone();
-    let lost = |site: &Cluster, policy| site.state().lost_in_takeover(&theirs, policy).to_string();
+    let lost = |site: &Cluster, policy| {
+        site.state()
+            .lost_in_takeover(&source_profile, policy)
+            .to_string()
+    };
     assert_eq!(lost(&site, &policy), BOTH);
     site.certify().grant(add_public(None));
     assert_eq!(lost(&site, &policy), "");
@@ -257,7 +261,7 @@ fn in_a_log_of_level_16_a_restored_server_gets_the_name_of_the_deleted_one_witho
 #[test]
 fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_address() {
     let mut cluster = Cluster::new();
-    let why = |cluster: &Cluster| {
+    let dependences = |cluster: &Cluster| {
         Vec::from_iter(
             cluster
                 .state()
@@ -275,31 +279,31 @@ fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_a
     cluster.forward_pbx(Some("switch"));
     move_to(&mut cluster, None);
     cluster.move_pbx(TWO);
-    assert_eq!(why(&cluster), [Dependence::ForwardAtHost]);
+    assert_eq!(dependences(&cluster), [Dependence::ForwardAtHost]);
     move_to(&mut cluster, Some(PUBLIC));
-    assert_eq!(why(&cluster), [Dependence::HookPending]);
+    assert_eq!(dependences(&cluster), [Dependence::HookPending]);
     cluster.end_hook(TWO, Some("no answer"));
     assert_eq!(
         (
-            why(&cluster),
+            dependences(&cluster),
             cluster.state().others_with_failing_hooks(ONE)
         ),
         (vec![Dependence::HookFailed], 1)
     );
     cluster.end_hook(TWO, None);
-    assert_eq!(why(&cluster), []);
+    assert_eq!(dependences(&cluster), []);
 }
 
 #[test]
 fn a_host_with_more_addresses_than_its_hook_switches_in_an_hour_is_a_gap() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.forward_pbx(Some("switch"));
-    let limit = |most| Report::HookLimit {
+    let limit = |per_hour| Report::HookLimit {
         hook: "switch".to_owned(),
-        requests_per_hour: Some(most),
+        requests_per_hour: Some(per_hour),
     };
     assert_eq!(
-        [0, 0].map(|most| cluster.report(TWO, limit(most)).len()),
+        [0, 0].map(|per_hour| cluster.report(TWO, limit(per_hour)).len()),
         [1, 0]
     );
     cluster.expect_gap(GapKind::HookLimit, "server move pbx --to HOST");

@@ -71,7 +71,7 @@ fn a_failover_is_judged_by_the_memory_in_use() {
         ..new("second")
     });
     cluster.run("geo");
-    let short = |source_uses: u64, target_uses: Option<u64>| {
+    let servers_without_room = |source_uses: u64, target_uses: Option<u64>| {
         let host = |used_bytes, servers| HostMemory {
             total_bytes: 100,
             used_bytes,
@@ -83,24 +83,28 @@ fn a_failover_is_judged_by_the_memory_in_use() {
         )]);
         memory.extend(target_uses.map(|bytes| (TWO, host(bytes, Vec::new()))));
         let views = &cluster.world.views;
-        let shown = Hosting::new(views, cluster.world.now);
+        let hosting = Hosting::new(views, cluster.world.now);
         let gaps =
-            Readiness::measured(shown, &ClusterView::from_log(views), &memory, |_| true).gaps;
+            Readiness::measured(hosting, &ClusterView::from_log(views), &memory, |_| true).gaps;
         let without_room = gaps
             .iter()
             .filter(|gap| gap.kind == GapKind::NoRoom)
             .flat_map(|gap| &gap.servers);
         Vec::from_iter(without_room.map(|server| server.profile.name.as_str())).join(" ")
     };
-    assert_eq!(short(70, Some(40)), "");
-    assert_eq!(short(70, Some(41)), "second");
-    assert_eq!(short(70, Some(71)), "pbx second");
+    assert_eq!(servers_without_room(70, Some(40)), "");
+    assert_eq!(servers_without_room(70, Some(41)), "second");
+    assert_eq!(servers_without_room(70, Some(71)), "pbx second");
     assert_eq!(
-        short(20, Some(71)),
+        servers_without_room(20, Some(71)),
         "",
         "most of what the servers use is cache"
     );
-    assert_eq!(short(70, None), "", "the target has not answered");
+    assert_eq!(
+        servers_without_room(70, None),
+        "",
+        "the target has not answered"
+    );
 }
 
 #[test]
@@ -120,11 +124,11 @@ fn new_servers_and_their_copies_are_spread() {
     cluster.settle_copies();
     assert_eq!(cluster.counts(), [2, 2, 2]);
     let state = cluster.state();
-    let ways = state
+    let failover_pairs = state
         .servers()
         .map(|server| (server.place.host, state.best_recovery(server).unwrap().host));
     assert_eq!(
-        std::collections::BTreeSet::from_iter(ways).len(),
+        std::collections::BTreeSet::from_iter(failover_pairs).len(),
         6,
         "two servers of a host go to the same one"
     );

@@ -355,7 +355,7 @@ fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
 fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    let waits = |cluster: &Cluster| {
+    let wait_seconds = |cluster: &Cluster| {
         cluster
             .state()
             .wait_after_renewal(cluster.server("pbx"))
@@ -370,7 +370,7 @@ fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
                 lease_seconds: seconds,
             },
         );
-        assert_eq!(waits(&cluster), wait);
+        assert_eq!(wait_seconds(&cluster), wait);
         let grant = process.round(&mut cluster).unwrap();
         assert_eq!(process.seconds_left(&grant), granted);
     }
@@ -411,20 +411,20 @@ fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
         for _ in 0..failures {
             process.advance(&cluster, 1);
             process.take_lease().unwrap();
-            let at = process.at(&cluster);
+            let context = process.at(&cluster);
             let problem = Problem::new(ProblemCode::EnginesUnreachable, "down");
             process
                 .reconciler
                 .leases
-                .granted(at, Err(problem), &mut process.effects);
+                .granted(context, Err(problem), &mut process.effects);
             process.advance(&cluster, 0);
             assert_eq!(process.take_lease(), None, "it pauses");
         }
-        let left = process
+        let remaining_seconds = process
             .renew(&cluster, false)
             .map(|grant| process.seconds_left(&grant));
         assert_eq!(
-            left,
+            remaining_seconds,
             is_granted.then_some(3_600 - failures - 2),
             "its end stays"
         );
@@ -471,10 +471,11 @@ fn a_server_that_was_taken_over_gets_its_grace_period_only_once_it_is_unplugged(
             .renew(&cluster, has_majority)
             .map(|grant| grant.revoked);
         assert_eq!(revoked, has_majority.then(|| vec![cluster.pbx]));
-        let [Action::Both(EngineRequest::Stop(_, given), _)] = process.begun(&cluster)[..] else {
+        let [Action::Both(EngineRequest::Stop(_, actual_grace), _)] = process.begun(&cluster)[..]
+        else {
             panic!()
         };
-        assert_eq!(given, grace);
+        assert_eq!(actual_grace, grace);
     }
 }
 

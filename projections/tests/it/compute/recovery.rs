@@ -79,8 +79,8 @@ impl Prng {
         (mixed ^ (mixed >> 31)) % limit
     }
 
-    pub(super) fn pick<T: Clone>(&mut self, all: &[T]) -> T {
-        all[usize::try_from(self.below(all.len() as u64)).unwrap()].clone()
+    pub(super) fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[usize::try_from(self.below(choices.len() as u64)).unwrap()].clone()
     }
 
     fn small(&mut self) -> u8 {
@@ -459,29 +459,30 @@ impl Log for World {
 fn differences(lost: &Cluster, recovered: &Cluster) -> Vec<String> {
     let before = lost.facts();
     let after = recovered.facts();
-    let mut found = Vec::from_iter(before.difference(&after).map(|fact| format!("lost {fact}")));
-    found.extend(after.difference(&before).map(|fact| format!("new {fact}")));
+    let mut mismatches =
+        Vec::from_iter(before.difference(&after).map(|fact| format!("lost {fact}")));
+    mismatches.extend(after.difference(&before).map(|fact| format!("new {fact}")));
     let end = lost.world.model.last_accepted_at();
     let records = lost.audit_records_until(end);
     let carried = recovered.audit_records_until(end);
     if records != carried {
         let first = records.iter().zip(&carried).find(|(old, new)| old != new);
-        found.push(format!(
+        mismatches.push(format!(
             "{} of {} audit records, first difference {first:?}",
             carried.len(),
             records.len()
         ));
     }
-    found
+    mismatches
 }
 
 #[test]
 fn a_recovered_cluster_equals_the_lost_one_also_when_it_is_lost_again() {
-    let mut found = BTreeSet::new();
+    let mut mismatches = BTreeSet::new();
     for seed in SEEDS {
         let lost = Cluster::random(seed);
         for recovered in [lost.recovered(), lost.recovered().recovered()] {
-            found.extend(
+            mismatches.extend(
                 differences(&lost, &recovered)
                     .into_iter()
                     .map(|fact| format!("{fact} (seed {seed})")),
@@ -489,9 +490,9 @@ fn a_recovered_cluster_equals_the_lost_one_also_when_it_is_lost_again() {
         }
     }
     assert!(
-        found.is_empty(),
+        mismatches.is_empty(),
         "keep these in a state, or name them in LOST:\n{}",
-        Vec::from_iter(found).join("\n")
+        Vec::from_iter(mismatches).join("\n")
     );
 }
 
@@ -502,13 +503,13 @@ fn the_comparison_notices_each_kind_that_is_left_out() {
     for seed in SEEDS {
         let lost = Cluster::random(seed);
         let saved = lost.saved_state();
-        let usual = differences(&lost, &lost.recovered());
+        let baseline = differences(&lost, &lost.recovered());
         seen.extend(saved.iter().map(|recorded| recorded.event.kind()));
         for kind in &seen - &noticed {
-            let mut others = saved.clone();
-            others.retain(|recorded| recorded.event.kind() != kind);
-            if others.len() < saved.len()
-                && differences(&lost, &lost.recovered_from(others)) != usual
+            let mut without_kind = saved.clone();
+            without_kind.retain(|recorded| recorded.event.kind() != kind);
+            if without_kind.len() < saved.len()
+                && differences(&lost, &lost.recovered_from(without_kind)) != baseline
             {
                 noticed.insert(kind);
             }

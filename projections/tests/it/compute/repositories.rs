@@ -149,7 +149,7 @@ fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first(
 
 #[test]
 fn a_repository_that_fails_costs_a_server_no_data() {
-    for (step, words) in [
+    for (step, expected_text) in [
         (
             Step::CheckTarget,
             "cannot restore pbx, so nothing was stopped",
@@ -161,7 +161,7 @@ fn a_repository_that_fails_costs_a_server_no_data() {
         cluster.answer(trouble(ProblemCode::Invalid));
         cluster.work_until(None);
         assert!(
-            cluster.why_failed().contains(words),
+            cluster.why_failed().contains(expected_text),
             "{}",
             cluster.why_failed()
         );
@@ -309,16 +309,16 @@ impl Cluster {
     }
 
     fn examine(&mut self, refuses_removal: bool, integrity: Option<Integrity>) {
-        let found = RepositoryExamined {
+        let examined = RepositoryExamined {
             dataset: "vault".to_owned(),
             refuses_removal,
             integrity,
         };
-        self.learn(RemoteReport::Examined(found)).unwrap();
+        self.learn(RemoteReport::Examined(examined)).unwrap();
     }
 
     /// Returns the share that each task has read, or `boot`.
-    pub(super) fn do_what_is_due(&mut self, found: &Integrity) -> Vec<String> {
+    pub(super) fn do_what_is_due(&mut self, integrity: &Integrity) -> Vec<String> {
         let mut done = Vec::new();
         loop {
             self.due();
@@ -339,7 +339,7 @@ impl Cluster {
                         .reading
                         .map(|share| share.to_string()),
                 );
-                self.examine(false, Some(found.clone()));
+                self.examine(false, Some(integrity.clone()));
             }
             if matches!(work, TaskKind::RestoreTest { .. }) {
                 done.push("boot".to_owned());
@@ -532,11 +532,11 @@ fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_mac
         "still_in_use",
         "removes nothing",
     );
-    for (gone, is_loss) in [(first, false), (third, true)] {
+    for (missing, is_loss) in [(first, false), (third, true)] {
         let events = cluster
             .learn(RemoteReport::Missing {
                 dataset: "vault".to_owned(),
-                backups: vec![gone.id],
+                backups: vec![missing.id],
             })
             .unwrap();
         assert_eq!(format!("{events:?}").contains("PointLost"), is_loss);

@@ -167,9 +167,13 @@ fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
         "--as",
     );
     cluster.ask_about_acme(undelete(Some("former")));
-    let back = cluster.server("a");
+    let restored = cluster.server("a");
     assert_eq!(
-        (back.id, back.profile.customer.as_str(), back.is_on),
+        (
+            restored.id,
+            restored.profile.customer.as_str(),
+            restored.is_on
+        ),
         (server, "former", true)
     );
     assert_eq!(cluster.state().kept_customers().count(), 0);
@@ -183,13 +187,13 @@ fn a_machine_takes_the_place_only_of_a_silent_host() {
         "name_taken"
     );
     cluster.lose(ONE);
-    let again = cluster.join_as_the_first().unwrap();
+    let rejoined = cluster.join_as_the_first().unwrap();
     assert_eq!(
         (
             cluster.server("pbx").place.host,
-            cluster.state().awaited_pools(again).len()
+            cluster.state().awaited_pools(rejoined).len()
         ),
-        (again, 1)
+        (rejoined, 1)
     );
     assert_eq!(
         cluster.world.model.host_state(ONE),
@@ -226,7 +230,7 @@ fn a_host_reports_only_its_own_addresses_and_none_that_is_taken() {
         peer: None,
         changed: vec![],
     });
-    let mut from = |host| {
+    let mut report_from = |host| {
         let command = cluster.world.command(host, 0, report.clone());
         cluster
             .world
@@ -234,6 +238,9 @@ fn a_host_reports_only_its_own_addresses_and_none_that_is_taken() {
             .map(|events| events.len())
             .ok()
     };
-    assert_eq!([from(2), from(1), from(1)], [None, Some(1), Some(0)]);
+    assert_eq!(
+        [report_from(2), report_from(1), report_from(1)],
+        [None, Some(1), Some(0)]
+    );
     assert_eq!(cluster.world.views.hosts.get(ONE).unwrap().addresses, [new]);
 }

@@ -150,7 +150,7 @@ fn every_address_of_a_routed_range_is_given_but_that_of_forwards() {
 fn no_host_takes_the_address_of_a_providers_gateway() {
     let mut cluster = Cluster::new();
     let single = |bridge| public("203.0.113.7/32", "198.51.100.1", bridge);
-    for (command, words) in [
+    for (command, expected_text) in [
         (
             ComputeCommand::add_plain_network(single("pal-public")),
             "--bridge br0",
@@ -166,8 +166,8 @@ fn no_host_takes_the_address_of_a_providers_gateway() {
                 .ask(command)
                 .unwrap_err()
                 .to_string()
-                .contains(words),
-            "{words}"
+                .contains(expected_text),
+            "{expected_text}"
         );
     }
     cluster.grant(ComputeCommand::add_plain_network(single("br7")));
@@ -188,7 +188,7 @@ fn no_host_takes_the_address_of_a_providers_gateway() {
 fn a_hook_runs_after_each_move_and_a_late_success_counts_for_nothing() {
     let mut cluster = Cluster::new();
     cluster.forward_pbx(Some("switch"));
-    let late = Report::Hook(HookResult {
+    let late_success = Report::Hook(HookResult {
         address: PUBLIC,
         generation: claims(cluster.state(), ONE)[0].generation,
         problem: None,
@@ -212,7 +212,7 @@ fn a_hook_runs_after_each_move_and_a_late_success_counts_for_nothing() {
     cluster.move_pbx(TWO);
     assert_eq!(cluster.claimed(), [0, 1, 0]);
     cluster.move_pbx(ONE);
-    assert_eq!(cluster.report(ONE, late), []);
+    assert_eq!(cluster.report(ONE, late_success), []);
     assert_eq!(
         cluster.why_unreachable("pbx"),
         Some(Unreachable::HookPending)
@@ -274,7 +274,7 @@ fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.see(&[BridgeState::Missing; 3]);
     cluster.grant(forward(cluster.pbx, (10_000, 10_199), 10_000, None));
-    for (ports, to_port, words) in [
+    for (ports, to_port, expected_text) in [
         ((4_000, 5_000), 4_000, "use port 4789"),
         ((40_000, 40_000), 5_060, "from 32768 on"),
         (
@@ -290,7 +290,7 @@ fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
             .ask(forward(cluster.pbx, ports, to_port, None))
             .unwrap_err()
             .to_string();
-        assert!(refusal.contains(words), "{refusal}");
+        assert!(refusal.contains(expected_text), "{refusal}");
     }
     assert!(
         cluster

@@ -80,7 +80,7 @@ fn an_address_carries_the_name_of_its_server_while_that_exists() {
 #[test]
 fn an_address_is_a_free_one_of_a_network() {
     let mut cluster = Cluster::new();
-    for (address, code, words) in [
+    for (address, code, expected_text) in [
         (
             "10.1.0.2",
             "address_in_use",
@@ -96,7 +96,7 @@ fn an_address_is_a_free_one_of_a_network() {
         ("10.1.0.102", "invalid_value", "host of the cluster"),
         ("10.2.0.9", "invalid_value", "palisade network list"),
     ] {
-        cluster.refuse(with_nic(at(address)), code, words);
+        cluster.refuse(with_nic(at(address)), code, expected_text);
     }
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.create(new("next"));
@@ -126,7 +126,7 @@ fn an_address_is_a_free_one_of_a_network() {
 fn a_network_has_a_range_and_a_name_of_its_own() {
     let mut cluster = Cluster::new();
     let dmz = |range| network("dmz", range, SYSTEM);
-    for (wanted, code, words) in [
+    for (wanted, code, expected_text) in [
         (dmz("10.2.0.7/24"), "invalid_value", "write 10.2.0.0/24"),
         (dmz("12.0.0.0/7"), "invalid_value", "no range for servers"),
         (dmz("127.0.0.0/24"), "invalid_value", "no range for servers"),
@@ -159,7 +159,11 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
             "gateway",
         ),
     ] {
-        cluster.refuse(ComputeCommand::add_plain_network(wanted), code, words);
+        cluster.refuse(
+            ComputeCommand::add_plain_network(wanted),
+            code,
+            expected_text,
+        );
     }
     cluster.refuse(
         ComputeCommand::RemoveNetwork("lan".to_owned()),
@@ -206,7 +210,7 @@ fn a_mac_address_is_a_nic_s_and_a_conflict_names_the_other_server() {
     let other = cluster.create(new("two"));
     let taken = cluster.nic("pbx").mac;
     assert_eq!(taken.0[0], 2, "locally administered, and no multicast");
-    for (wanted, code, words) in [
+    for (wanted, code, expected_text) in [
         (Mac([0; 6]), "invalid_value", "all zeros"),
         (Mac([0xff; 6]), "invalid_value", "broadcast"),
         (Mac([1, 0, 0x5e, 0, 0, 1]), "invalid_value", "multicast"),
@@ -214,14 +218,14 @@ fn a_mac_address_is_a_nic_s_and_a_conflict_names_the_other_server() {
         (Mac([0, 0, 0x5e, 0, 1, 7]), "invalid_value", "VRRP"),
         (taken, "mac_in_use", "the virtual server pbx"),
     ] {
-        cluster.refuse(set_mac(other, wanted), code, words);
+        cluster.refuse(set_mac(other, wanted), code, expected_text);
         cluster.refuse(
             with_nic(NicRequest {
                 mac: Some(wanted),
                 ..NicRequest::default()
             }),
             code,
-            words,
+            expected_text,
         );
     }
     cluster.observe("pbx", Condition::Running(Some(taken)));
@@ -246,12 +250,12 @@ fn a_server_that_runs_with_the_mac_address_of_another_one_does_not_get_it() {
 fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
     for is_in_use in [false, true] {
         let mut cluster = Cluster::new();
-        let then = cluster.nic("pbx").mac;
+        let original_mac = cluster.nic("pbx").mac;
         cluster.replicate();
         cluster.grant(set_mac(cluster.pbx, mac(1)));
         if is_in_use {
             cluster.complete(with_nic(NicRequest {
-                mac: Some(then),
+                mac: Some(original_mac),
                 ..NicRequest::default()
             }));
         }
@@ -268,7 +272,7 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
             mac_held_by: is_in_use.then(|| "other".to_owned()),
         };
         assert!(cluster.answer(Ok(Output::Done)).contains(&moved.into()));
-        assert_eq!(cluster.nic("pbx").mac == then, !is_in_use);
+        assert_eq!(cluster.nic("pbx").mac == original_mac, !is_in_use);
     }
 }
 
@@ -284,7 +288,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
         host: Some(TWO),
         ..new("other")
     };
-    for (found, wanted, words) in [
+    for (host_capabilities, wanted, expected_text) in [
         (
             None,
             on_two.clone(),
@@ -327,11 +331,11 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
         cluster.report(
             TWO,
             Report::Capabilities {
-                capabilities: found,
+                capabilities: host_capabilities,
                 lease_seconds: 20,
             },
         );
-        cluster.refuse(create(wanted), "host_not_ready", words);
+        cluster.refuse(create(wanted), "host_not_ready", expected_text);
     }
     let mut cluster = Cluster::new();
     let machine = NewServer {
@@ -419,13 +423,13 @@ impl Cluster {
             link: None,
         }));
         let name = "test".to_owned();
-        let narrowing = TokenRestrictions::default();
+        let restrictions = TokenRestrictions::default();
         self.order(CommandBody::account(ApiTokenCreated {
             user: person,
             token,
             name,
             hash: [number; 32],
-            restrictions: narrowing,
+            restrictions,
         }));
         let address = [192, 0, 2, 1].into();
         self.credential = Some(Credential {
@@ -480,10 +484,10 @@ fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
             .changes
             .into_iter()
             .filter(|change| !["name", "customer"].contains(&change.field.as_str()));
-        let shown: Vec<_> = changes
+        let actual: Vec<_> = changes
             .map(|change| [change.field, change.before.unwrap(), change.after.unwrap()])
             .collect();
-        assert_eq!(shown, [expected]);
+        assert_eq!(actual, [expected]);
     }
 }
 
@@ -720,7 +724,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
     cluster.replicate();
     let pbx = cluster.pbx;
     cluster.act_as("administrator", &[]);
-    for (command, asked, ended) in [
+    for (command, request_action, end_action) in [
         (
             ComputeCommand::Stop {
                 server: pbx,
@@ -763,22 +767,22 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         let record = cluster.record().unwrap();
         assert_eq!(
             (record.action, record.customers),
-            (asked, vec![SYSTEM.to_owned()])
+            (request_action, vec![SYSTEM.to_owned()])
         );
         assert!(
             record.actor.email.is_some()
                 && record.targets.iter().any(|target| target.name == "pbx")
         );
-        if asked == "vps.move" {
+        if request_action == "vps.move" {
             cluster.work_until(Some(Step::Start));
             assert_eq!(
                 cluster.record().map(|record| record.action),
                 Some("vps.switch-host")
             );
         }
-        if ended.is_some() {
+        if end_action.is_some() {
             cluster.work_until(None);
-            assert_eq!(cluster.record().map(|record| record.action), ended);
+            assert_eq!(cluster.record().map(|record| record.action), end_action);
         }
     }
     cluster.grant(clone_of(cluster.server("pbx").id, "copy"));

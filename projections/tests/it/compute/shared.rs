@@ -111,12 +111,15 @@ impl Cluster {
             self.state().labelled(self.pbx, "before").unwrap().place,
             shared(host)
         );
-        let left = Vec::from_iter(
+        let leftovers = Vec::from_iter(
             self.state()
                 .leftovers()
                 .map(|(leftover, _)| (leftover.place.host, leftover.remains)),
         );
-        assert_eq!(left, [(ONE, LeftoverKind::Attachment(self.task().epoch))]);
+        assert_eq!(
+            leftovers,
+            [(ONE, LeftoverKind::Attachment(self.task().epoch))]
+        );
     }
 }
 
@@ -184,7 +187,7 @@ fn what_a_shared_pool_cannot_do_is_refused() {
     let pbx = cluster.pbx;
     let name = "vault".to_owned();
     cluster.share(THREE, "other/pbx");
-    for (command, words) in [
+    for (command, expected_text) in [
         (
             ComputeCommand::MoveToPool {
                 server: pbx,
@@ -212,7 +215,7 @@ fn what_a_shared_pool_cannot_do_is_refused() {
         ),
     ] {
         let refusal = cluster.ask(command).unwrap_err().to_string();
-        assert!(refusal.contains(words), "{refusal}");
+        assert!(refusal.contains(expected_text), "{refusal}");
     }
     cluster.complete(ComputeCommand::MoveToPool {
         server: pbx,

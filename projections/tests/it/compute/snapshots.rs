@@ -85,7 +85,7 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
 
 #[test]
 fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
-    for (recovery, words) in [
+    for (recovery, expected_text) in [
         (Ok(Output::Done), "pbx goes on with the data that it had"),
         (
             trouble(ProblemCode::NoSpace),
@@ -106,7 +106,7 @@ fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
         assert_eq!(cluster.replacement(), (kept, failed_epoch.next()));
         cluster.answer(recovery);
         assert!(
-            cluster.why_failed().contains(words),
+            cluster.why_failed().contains(expected_text),
             "{}",
             cluster.why_failed()
         );
@@ -158,8 +158,8 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
     for _ in 0..3 {
         cluster.run("nightly");
     }
-    let held = cluster.points(THREE);
-    cluster.grant(ComputeCommand::Rollback(held[2]));
+    let backup_points = cluster.points(THREE);
+    cluster.grant(ComputeCommand::Rollback(backup_points[2]));
     assert_eq!(
         cluster.task().step(),
         Some(Step::Stop),
@@ -167,29 +167,32 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
     );
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
 
-    cluster.grant(ComputeCommand::Rollback(held[0]));
+    cluster.grant(ComputeCommand::Rollback(backup_points[0]));
     let [Action::Transfer(sent)] = &cluster.actions(THREE)[..] else {
         panic!("{:?}", cluster.actions(THREE))
     };
     assert_eq!(
         (sent.point, sent.to_host, sent.is_return),
-        (held[0], ONE, true)
+        (backup_points[0], ONE, true)
     );
     assert!(!cluster.task().controls_start_and_stop());
-    let drops_it = |cluster: &Cluster| {
-        let is_drop = |action| matches!(action, Action::Request(EngineRequest::DropSnapshot { point, .. }, _) if point == held[0]);
+    let drops_snapshot = |cluster: &Cluster| {
+        let is_drop = |action| matches!(action, Action::Request(EngineRequest::DropSnapshot { point, .. }, _) if point == backup_points[0]);
         cluster.actions(ONE).into_iter().any(is_drop)
     };
     cluster.work_until(Some(Step::ReplaceVolume));
-    assert!(!drops_it(&cluster), "the removal of the old base waits");
+    assert!(
+        !drops_snapshot(&cluster),
+        "the removal of the old base waits"
+    );
     cluster.work_until(None);
-    assert!(drops_it(&cluster));
-    assert_eq!(cluster.points(THREE), held);
+    assert!(drops_snapshot(&cluster));
+    assert_eq!(cluster.points(THREE), backup_points);
 
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!(cluster.points(ONE), [], "snapshots go with their server");
     cluster.refuse(
-        ComputeCommand::Rollback(held[0]),
+        ComputeCommand::Rollback(backup_points[0]),
         "vps_deleted",
         "restore it as a new server",
     );
@@ -198,22 +201,30 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
 #[test]
 fn labels_are_names_and_unique_and_snapshots_are_bounded() {
     let mut cluster = Cluster::new();
-    let take = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot {
+    let snapshot_command = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot {
         server: cluster.pbx,
         label: label.to_owned(),
     };
     cluster.refuse(
-        take(&cluster, "Before Upgrade"),
+        snapshot_command(&cluster, "Before Upgrade"),
         "invalid_value",
         "as in pbx-1",
     );
-    cluster.grant(take(&cluster, "s0"));
-    cluster.refuse(take(&cluster, "s0"), "already_exists", "snapshot");
+    cluster.grant(snapshot_command(&cluster, "s0"));
+    cluster.refuse(
+        snapshot_command(&cluster, "s0"),
+        "already_exists",
+        "snapshot",
+    );
     cluster.work_until(None);
     let points: Vec<_> = (1..50)
         .map(|number| cluster.snapshot(&format!("s{number}")))
         .collect();
-    cluster.refuse(take(&cluster, "s50"), "too_many_snapshots", "--remove");
+    cluster.refuse(
+        snapshot_command(&cluster, "s50"),
+        "too_many_snapshots",
+        "--remove",
+    );
     for _ in 0..14 {
         cluster.complete(ComputeCommand::Rollback(points[0]));
     }

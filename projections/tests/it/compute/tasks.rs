@@ -32,7 +32,7 @@ fn a_late_repeated_or_foreign_report_changes_nothing() {
     });
     let task = cluster.task().id;
     let steps = cluster.task().steps().to_vec();
-    for due in &steps {
+    for due_step in &steps {
         let host = cluster.task().host();
         for (step, result) in steps.iter().flat_map(|step| {
             [
@@ -53,18 +53,18 @@ fn a_late_repeated_or_foreign_report_changes_nothing() {
                 ],
                 [[], []]
             );
-            assert!(step == *due || cluster.report(host, report(0)).is_empty());
+            assert!(step == *due_step || cluster.report(host, report(0)).is_empty());
         }
         let lapsed = Report::Step {
             task,
-            step: *due,
+            step: *due_step,
             failures: 0,
             result: Ok(Output::Lapsed),
         };
         assert_eq!(cluster.report(TWO, lapsed), []);
         assert_eq!(
             cluster.server("pbx").place.host,
-            if *due == Step::Start { TWO } else { ONE }
+            if *due_step == Step::Start { TWO } else { ONE }
         );
         cluster.answer(Ok(Output::Done));
     }
@@ -150,9 +150,9 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     });
     cluster.take_over(true);
     assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
-    let waits = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
+    let wait_seconds = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
     assert_eq!(
-        waits(&cluster),
+        wait_seconds(&cluster),
         20 + 60 + 10,
         "a host that answers is not forced"
     );
@@ -163,7 +163,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     let wipe = cluster.planned(TWO, &[]).remove(0);
     cluster.report(TWO, wipe.report(Ok(EngineResponse::Done)).unwrap());
     cluster.work_until(Some(Step::Stop));
-    assert_eq!(waits(&cluster), 0);
+    assert_eq!(wait_seconds(&cluster), 0);
 }
 
 #[test]

@@ -70,15 +70,15 @@ fn disk_used(cluster: &Cluster) -> u64 {
 
 #[test]
 fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
-    let (mut cluster, a) = with_customer(9);
+    let (mut cluster, server_a) = with_customer(9);
     let spec = loose_spec(&cluster);
     let stranger = ServerId::new([9; 16]);
     let outcome = |cluster: &Cluster, name| {
-        let made = &cluster.server(name).profile;
+        let spec_after = &cluster.server(name).profile;
         format!(
             "{} {}",
-            made.customer,
-            dropped_settings(&spec, made).join(",")
+            spec_after.customer,
+            dropped_settings(&spec, spec_after).join(",")
         )
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(
@@ -89,9 +89,9 @@ fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
         "system address_filter,processes,priority,protection"
     );
 
-    cluster.grant(set_option(a, ServerOption::Priority(9)));
+    cluster.grant(set_option(server_a, ServerOption::Priority(9)));
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(
-        import_of(&spec, "c", a),
+        import_of(&spec, "c", server_a),
     )));
     assert_eq!(
         outcome(&cluster, "c"),
@@ -263,7 +263,7 @@ fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
             ServerOption::io_mbps(options),
             ServerOption::processes(options),
         ]
-        .map(|most| most.copied())
+        .map(|limit| limit.copied())
     };
     assert_eq!(limits(&cluster, "b"), [Some(10), None, None]);
 
@@ -353,9 +353,9 @@ fn a_copy_that_never_ends_delays_no_other_server() {
 #[test]
 fn a_customer_has_a_rate_limit_of_alert_mails() {
     let (mut cluster, _) = with_customer(9);
-    let about = projections::alerts::AlertTarget::server(cluster.server("a"));
+    let target = projections::alerts::AlertTarget::server(cluster.server("a"));
     let alert = |number: usize| {
-        let alert = about.alert(
+        let alert = target.alert(
             projections::alerts::AlertKind::TrunksOff,
             "it fails",
             "mend it",

@@ -125,8 +125,11 @@ fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
         Some(Step::AwaitService),
         "a user's call decides nothing"
     );
-    let why = "its test call worked before the command, and now the call to the echo was refused with 404";
-    assert_eq!(cluster.verdict_after(REFUSED).as_deref(), Some(why));
+    let expected_reason = "its test call worked before the command, and now the call to the echo was refused with 404";
+    assert_eq!(
+        cluster.verdict_after(REFUSED).as_deref(),
+        Some(expected_reason)
+    );
     assert_eq!(
         cluster.report_call(ONE, TestCallOccasion::Update, REFUSED),
         [],
@@ -231,7 +234,7 @@ fn audio_must_use_a_forwarded_port_if_any_are_forwarded_for_it() {
 #[test]
 fn an_account_is_checked_and_its_key_lasts_as_long_as_it() {
     let mut cluster = Cluster::new();
-    for (name, number, words) in [
+    for (name, number, expected_text) in [
         ("199\r\nRoute: x", "600", "is not an account"),
         ("199@a@b", "600", "is not an account"),
         ("199", "600@carrier", "is not a number"),
@@ -240,7 +243,7 @@ fn an_account_is_checked_and_its_key_lasts_as_long_as_it() {
         let refusal = cluster
             .ask(cluster.set_test_account(account(name, number)))
             .unwrap_err();
-        assert!(refusal.to_string().contains(words), "{refusal}");
+        assert!(refusal.to_string().contains(expected_text), "{refusal}");
     }
     let has_key = |cluster: &Cluster| {
         cluster

@@ -8,13 +8,13 @@ use super::*;
 
 fn learn(cluster: &mut Cluster, dialling: Dialling) {
     let server = cluster.server("pbx").clone();
-    let known = cluster
+    let previous = cluster
         .state()
         .dialling(server.id)
-        .map(|known| known.at)
+        .map(|previous| previous.at)
         .unwrap_or_default();
     let dialling = Dialling {
-        at: known.after(std::time::Duration::from_secs(1)),
+        at: previous.after(std::time::Duration::from_secs(1)),
         ..dialling
     };
     assert_eq!(
@@ -132,12 +132,12 @@ fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
     cluster.refuse(ComputeCommand::AllowTollCalls(id), "nothing_stopped", "pbx");
     assert!(stop_somalia(&mut cluster));
     let options = run_config(cluster.state(), &cluster.server("pbx").profile, "main").options;
-    let told = options
+    let engine_options = options
         .iter()
         .filter(|option| option.is_about_toll_fraud())
         .map(ToString::to_string);
     assert_eq!(
-        Vec::from_iter(told),
+        Vec::from_iter(engine_options),
         ["DE", "77#", "+252 SO and other new costly destinations"]
     );
     let manifests = Manifests {
@@ -246,7 +246,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
         [0, 1, 0]
     );
 
-    let told = |cluster: &Cluster| {
+    let engine_options = |cluster: &Cluster| {
         let options = run_config(cluster.state(), &cluster.server("pbx").profile, "main").options;
         Vec::from_iter(
             options
@@ -255,7 +255,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
                 .map(ToString::to_string),
         )
     };
-    assert_eq!(told(&cluster), ["true", "DE", "FR"]);
+    assert_eq!(engine_options(&cluster), ["true", "DE", "FR"]);
     let manifest = Manifests {
         compute: cluster.state(),
         cluster: Default::default(),
@@ -269,7 +269,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
             && manifest.spec().is_home_only()
     );
     cluster.grant(set_option(id, ServerOption::Trunks(Trunks::On)));
-    assert_eq!(told(&cluster), [""; 0]);
+    assert_eq!(engine_options(&cluster), [""; 0]);
 }
 
 #[test]

@@ -94,7 +94,7 @@ fn terms() -> Vec<Row> {
                         .views
                         .accounts
                         .suspension(name)
-                        .map(|held| &held.reason)
+                        .map(|suspension| &suspension.reason)
                 )
             },
         ),
@@ -499,8 +499,8 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     let (mut cluster, server) = Cluster::with_acme();
     cluster.add_customer("bank");
     cluster.hand_over(server, "bank");
-    let of_bank = cluster.folder(server, "bank").unwrap();
-    assert_ne!(of_bank, "acme");
+    let bank_folder = cluster.folder(server, "bank").unwrap();
+    assert_ne!(bank_folder, "acme");
     assert_eq!(cluster.folder(server, "acme"), Some(acme()));
 
     let read = || ComputeCommand::ReadCalls {
@@ -525,7 +525,7 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     assert!(
         cluster
             .state()
-            .retention_in_folder(server, &of_bank)
+            .retention_in_folder(server, &bank_folder)
             .is_some()
     );
 }

@@ -3,14 +3,14 @@
 use super::*;
 
 pub(super) fn order(program: &str, at_once: u16, servers: Vec<ServerId>) -> BatchCommand {
-    let words = Sealed {
+    let arguments = Sealed {
         key: SecretId::new([7; 16]),
         bytes: Vec::new(),
     };
     BatchCommand::Update {
         command: UpdateCommand {
             program: program.to_owned(),
-            words,
+            words: arguments,
             at_once,
             timeout_seconds: 60,
         },
@@ -108,23 +108,30 @@ fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
         server: cluster.pbx,
         label: "before-update-9".to_owned(),
     });
-    let kept = |cluster: &Cluster| {
-        [1, 9].map(|candidate| {
+    let has_snapshots = |cluster: &Cluster| {
+        [1, 9].map(|number| {
             cluster
                 .state()
-                .labelled(cluster.pbx, &format!("before-update-{candidate}"))
+                .labelled(cluster.pbx, &format!("before-update-{number}"))
                 .is_some()
         })
     };
     cluster.world.pass(7 * 86_400 - 60);
     cluster.start_due();
     assert_eq!(
-        (kept(&cluster), cluster.has_key(7), cluster.has_key(8)),
+        (
+            has_snapshots(&cluster),
+            cluster.has_key(7),
+            cluster.has_key(8)
+        ),
         ([true, true], false, true)
     );
     cluster.world.pass(120);
     cluster.start_due();
-    assert_eq!((kept(&cluster), cluster.has_key(8)), ([false, true], false));
+    assert_eq!(
+        (has_snapshots(&cluster), cluster.has_key(8)),
+        ([false, true], false)
+    );
 }
 
 #[test]

@@ -592,9 +592,9 @@ fn settled_readiness(cluster: &mut Cluster) -> (Vec<GapKind>, Vec<&'static str>)
         );
     }
     let views = &cluster.world.views;
-    let shown = Hosting::new(views, cluster.world.now);
-    let gaps = Readiness::of(shown, &ClusterView::from_log(views), |_| true).gaps;
-    let reasons = left_to_majority(shown, |_| true)
+    let hosting = Hosting::new(views, cluster.world.now);
+    let gaps = Readiness::of(hosting, &ClusterView::from_log(views), |_| true).gaps;
+    let reasons = left_to_majority(hosting, |_| true)
         .into_keys()
         .map(|reason| reason.name);
     (gaps.iter().map(|gap| gap.kind).collect(), reasons.collect())

@@ -36,13 +36,13 @@ fn reading(seconds: u64) -> [Reading; 1] {
 }
 
 /// A reading at this time and this uptime of one boot.
-fn advance(meter: &mut Meter, ran: u64, wall: Timestamp, uptime: u64) {
+fn advance(meter: &mut Meter, run_seconds: u64, wall: Timestamp, uptime: u64) {
     let clocks = Clocks {
         wall,
         boot: "one",
         uptime: Duration::from_secs(uptime),
     };
-    meter.advance(&reading(ran), clocks, Calendar::UTC, Day(0));
+    meter.advance(&reading(run_seconds), clocks, Calendar::UTC, Day(0));
 }
 
 fn days(meter: &Meter) -> Vec<(u32, Usage)> {
@@ -81,8 +81,14 @@ fn a_gap_between_readings_loses_nothing_and_is_shared_among_its_days() {
 fn a_restart_of_the_server_counts_from_zero_and_a_clock_that_goes_back_loses_no_time() {
     let mut meter = Meter::default();
     let start = 86_400 * 100;
-    for (ran, at, uptime) in [(1_000, 60, 0), (1_005, 65, 5), (1_010, 10, 10), (2, 15, 15)] {
-        advance(&mut meter, ran, Timestamp::from_seconds(start + at), uptime);
+    for (run_seconds, at, uptime) in [(1_000, 60, 0), (1_005, 65, 5), (1_010, 10, 10), (2, 15, 15)]
+    {
+        advance(
+            &mut meter,
+            run_seconds,
+            Timestamp::from_seconds(start + at),
+            uptime,
+        );
     }
     let [(_, usage)] = days(&meter)[..] else {
         panic!("{meter:?}")

@@ -36,19 +36,19 @@ impl Lan {
     fn pass(&mut self, seconds: u32, answer: impl Fn(&AgentAction) -> Option<Frame>) {
         for _ in 0..10 * seconds {
             self.now += STEP;
-            let mut acts = Vec::new();
-            self.agent.tick(&self.held, self.now, &mut acts);
-            while let Some(act) = acts.pop() {
-                let heard = answer(&act);
-                match &act {
+            let mut actions = Vec::new();
+            self.agent.tick(&self.held, self.now, &mut actions);
+            while let Some(action) = actions.pop() {
+                let reply = answer(&action);
+                match &action {
                     AgentAction::Send(name, frame) => {
                         let looped = (*frame == Frame::Loop).then_some(Frame::Loop);
-                        if let Some(frame) = heard.or(looped) {
+                        if let Some(frame) = reply.or(looped) {
                             self.agent
-                                .hear(name, &frame, &self.held, self.now, &mut acts);
+                                .hear(name, &frame, &self.held, self.now, &mut actions);
                         }
                     }
-                    AgentAction::AskSip(target) if heard.is_some() => {
+                    AgentAction::AskSip(target) if reply.is_some() => {
                         self.agent.hear_sip(target.server, self.now)
                     }
                     AgentAction::Renew(server, at) => {
@@ -58,7 +58,7 @@ impl Lan {
                     }
                     AgentAction::AskSip(_) | AgentAction::Confirm(..) => {}
                 }
-                self.sent.push((self.now, act));
+                self.sent.push((self.now, action));
             }
         }
     }
@@ -81,9 +81,9 @@ impl Lan {
     }
 
     fn questions_in_busiest_second(&self) -> usize {
-        let is_question = |(_, act): &&(Duration, AgentAction)| {
+        let is_question = |(_, action): &&(Duration, AgentAction)| {
             matches!(
-                act,
+                action,
                 AgentAction::Send(_, Frame::WhoHas(..) | Frame::WhoServes(..))
             )
         };
@@ -102,38 +102,38 @@ impl Lan {
     }
 }
 
-fn router(act: &AgentAction) -> Option<Frame> {
-    matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(1))
+fn router(action: &AgentAction) -> Option<Frame> {
+    matches!(action, AgentAction::Send(_, Frame::WhoHas(target, _)) if *target == address(1))
         .then_some(Frame::Has(address(1), ROUTER))
 }
 
 /// The answers of the router, and of the kernel of the server that `orders` names.
-fn kernel(act: &AgentAction) -> Option<Frame> {
+fn kernel(action: &AgentAction) -> Option<Frame> {
     let is_asked =
-        matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
+        matches!(action, AgentAction::Send(_, Frame::WhoHas(target, _)) if *target == address(9));
     is_asked
         .then_some(Frame::Has(address(9), NIC))
-        .or_else(|| router(act))
+        .or_else(|| router(action))
 }
 
 /// Orders to claim `servers` servers of one host, spread over `networks` networks.
 fn crowd(servers: u8, networks: u8) -> Orders {
-    let one = orders(2, Some(WatchMode::ClaimIfSilent));
+    let template = orders(2, Some(WatchMode::ClaimIfSilent));
     let name = |number: u8| format!("lan{}", number % networks);
     let network = |number| ProbedNetwork {
         name: name(number),
-        ..one.networks[0].clone()
+        ..template.networks[0].clone()
     };
     let server = |number| WatchedServer {
         server: ServerId::new([number; 16]),
         network: name(number),
         address: address(9 + number),
-        ..one.watched[0].clone()
+        ..template.watched[0].clone()
     };
     Orders {
         networks: (0..networks).map(network).collect(),
         watched: (0..servers).map(server).collect(),
-        ..one
+        ..template
     }
 }
 
@@ -177,14 +177,14 @@ fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_m
 #[test]
 fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
     let mut lan = Lan::new(&crowd(40, 1));
-    let all_but_one = |act: &AgentAction| match act {
-        AgentAction::Send(_, Frame::WhoHas(asked, Some(NIC))) if *asked != address(40) => {
-            Some(Frame::Has(*asked, NIC))
+    let all_but_one = |action: &AgentAction| match action {
+        AgentAction::Send(_, Frame::WhoHas(target, Some(NIC))) if *target != address(40) => {
+            Some(Frame::Has(*target, NIC))
         }
         AgentAction::Send(..)
         | AgentAction::Renew(..)
         | AgentAction::Confirm(..)
-        | AgentAction::AskSip(_) => router(act),
+        | AgentAction::AskSip(_) => router(action),
     };
     lan.pass(5, all_but_one);
     assert!(!lan.answers().contains(&Some(false)));
@@ -206,13 +206,13 @@ fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() 
         renewed_at: STEP,
         ..LeaseGate::default()
     };
-    let held = |server: WatchedServer| LocalServer {
+    let local_server = |server: WatchedServer| LocalServer {
         server: server.server,
         network: server.network,
         address: server.address,
         gate,
     };
-    lan.held = orders.watched.into_iter().map(held).collect();
+    lan.held = orders.watched.into_iter().map(local_server).collect();
     lan.pass(25, router);
     for _ in 0..20 {
         lan.pass(1, router);
@@ -232,12 +232,12 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
         lan
     };
     let peer = |reaches_gateway| {
-        move |act: &AgentAction| {
+        move |action: &AgentAction| {
             let reply = Frame::Reply {
                 doubters: vec![OWN],
                 reaches_gateway,
             };
-            matches!(act, AgentAction::Send(_, Frame::Doubt(OWN))).then_some(reply)
+            matches!(action, AgentAction::Send(_, Frame::Doubt(OWN))).then_some(reply)
         }
     };
     let mut lan = after_answers(false);
@@ -245,7 +245,13 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
     assert!(lan.is_lost());
     for to in [None, Some(ROUTER)] {
         let question = AgentAction::Send("lan".to_owned(), Frame::WhoHas(address(1), to));
-        assert!(lan.sent.iter().filter(|(_, act)| *act == question).count() > 3);
+        assert!(
+            lan.sent
+                .iter()
+                .filter(|(_, action)| *action == question)
+                .count()
+                > 3
+        );
     }
     lan.agent.hear_traffic("lan", lan.now);
     assert!(!lan.is_lost());
@@ -274,7 +280,7 @@ fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
     assert!(
         lan.sent
             .iter()
-            .all(|(_, act)| matches!(act, AgentAction::Send(_, Frame::Loop)))
+            .all(|(_, action)| matches!(action, AgentAction::Send(_, Frame::Loop)))
     );
     assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_none());
     // Another frame arrives instead of the packet that should come back.
@@ -294,21 +300,21 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
         sip_targets: (10..110).map(target).collect(),
         ..orders(2, None)
     });
-    let pbx = |act: &AgentAction| {
-        matches!(act, AgentAction::AskSip(_))
+    let pbx = |action: &AgentAction| {
+        matches!(action, AgentAction::AskSip(_))
             .then_some(Frame::Loop)
-            .or_else(|| router(act))
+            .or_else(|| router(action))
     };
     let requests = |lan: &Lan| {
         lan.sent
             .iter()
-            .filter(|(_, act)| matches!(act, AgentAction::AskSip(_)))
+            .filter(|(_, action)| matches!(action, AgentAction::AskSip(_)))
             .count()
     };
     let is_asked = |lan: &Lan, number| {
         lan.sent
             .iter()
-            .any(|(_, act)| *act == AgentAction::AskSip(target(number)))
+            .any(|(_, action)| *action == AgentAction::AskSip(target(number)))
     };
     let servers = |lan: &Lan| (10..110).filter(|number| is_asked(lan, *number)).count();
     lan.pass(3, pbx);
@@ -320,15 +326,15 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
 
 #[test]
 fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves() {
-    let pbx = |act: &AgentAction| {
-        matches!(act, AgentAction::AskSip(_))
+    let pbx = |action: &AgentAction| {
+        matches!(action, AgentAction::AskSip(_))
             .then_some(Frame::Loop)
-            .or_else(|| kernel(act))
+            .or_else(|| kernel(action))
     };
-    let serving_port = |act: &AgentAction| {
-        matches!(act, AgentAction::Send(_, Frame::WhoServes(..)))
+    let serving_port = |action: &AgentAction| {
+        matches!(action, AgentAction::Send(_, Frame::WhoServes(..)))
             .then_some(Frame::Has(address(9), NIC))
-            .or_else(|| kernel(act))
+            .or_else(|| kernel(action))
     };
     type Answer = fn(&AgentAction) -> Option<Frame>;
     let cases: [(&str, [Answer; 3], bool); 5] = [

@@ -47,9 +47,9 @@ impl Reader {
     ) -> Option<&mut Peer> {
         let peers = &mut self.systems.get_mut(&system)?.activity.peers;
         if !peers.contains_key(&address) {
-            let is_roomy =
+            let has_room_for_unknown =
                 peers.len() < MAX_UNKNOWN_SOURCES && self.peers < MAX_UNKNOWN_SOURCES_IN_ALL;
-            if !(is_roomy
+            if !(has_room_for_unknown
                 || (peers.len() < MAX_PEERS && self.peers < MAX_PEERS_IN_ALL && is_known_source()))
             {
                 return None;
@@ -257,13 +257,13 @@ impl Reader {
         };
         let ends = (system.port(), peer);
         let connections = &mut activity.connections;
-        let share = if matches!(sent, Sent::Data { .. }) {
+        let divisor = if matches!(sent, Sent::Data { .. }) {
             1
         } else {
             2
         };
-        let has_room =
-            connections.len() < MAX_SEGMENTS / share && self.segments < MAX_SEGMENTS_IN_ALL / share;
+        let has_room = connections.len() < MAX_SEGMENTS / divisor
+            && self.segments < MAX_SEGMENTS_IN_ALL / divisor;
         match (connections.get_mut(&ends), sent) {
             (
                 Some(Sent::Data { acknowledged, .. }),

@@ -52,10 +52,13 @@ impl Tracker {
         let Some((heard_at, systems)): Option<(Timestamp, Vec<(IpAddr, System)>)> = decoded else {
             return;
         };
-        let is_meant =
+        let should_import =
             |former: &System| arrival == Arrival::Restored || former.owner == Some(server);
-        for (address, mut former) in systems.into_iter().filter(|(_, former)| is_meant(former)) {
-            let room = MAX_HELD.saturating_sub(self.systems.values().map(System::len).sum());
+        for (address, mut former) in systems
+            .into_iter()
+            .filter(|(_, former)| should_import(former))
+        {
+            let free_slots = MAX_HELD.saturating_sub(self.systems.values().map(System::len).sum());
             let Some(current) = self
                 .systems
                 .get_mut(&address)
@@ -79,7 +82,7 @@ impl Tracker {
             } else {
                 former.lose(heard_at, now);
             }
-            current.merge(former, room, now);
+            current.merge(former, free_slots, now);
         }
     }
 }

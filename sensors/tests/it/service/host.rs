@@ -118,7 +118,7 @@ impl Host {
     fn ask_for(&mut self, uri: &str, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
         let (from, to) = ends;
         let fresh = self.wire.fresh();
-        let usual = [
+        let default_headers = [
             ("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK{fresh}")),
             ("From", "<sip:0@pbx>;tag=caller".to_owned()),
             ("To", "<sip:0@pbx>".to_owned()),
@@ -126,10 +126,10 @@ impl Host {
             ("CSeq", format!("1 {method}")),
             ("Max-Forwards", "70".to_owned()),
         ];
-        let usual = usual
+        let default_headers = default_headers
             .iter()
             .filter(|(name, _)| headers.iter().all(|(given, _)| given != name));
-        let all = usual
+        let all = default_headers
             .map(|(name, value)| (*name, value.as_str()))
             .chain(headers.iter().copied());
         let request = Request::new(method, uri);
@@ -237,8 +237,8 @@ pub(super) struct Device {
 
 /// The phones of the office with this number.
 pub(super) fn office<const PHONES: usize>(number: u8) -> [Device; PHONES] {
-    std::array::from_fn(|place| {
-        let user = 100 * u16::from(number) + place as u16;
+    std::array::from_fn(|index| {
+        let user = 100 * u16::from(number) + index as u16;
         Device {
             user,
             at: SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, number), 10_000 + user),
@@ -293,7 +293,12 @@ impl Host {
     }
 
     /// A REGISTER without a response.
-    pub(super) fn knock(&mut self, phone: Device, seconds: u32, more: &[(&str, &str)]) -> Sent {
+    pub(super) fn knock(
+        &mut self,
+        phone: Device,
+        seconds: u32,
+        extra_headers: &[(&str, &str)],
+    ) -> Sent {
         let record = format!("<sip:{}@pbx>", phone.user);
         let from = format!("{record};tag=t");
         let contact = format!("<sip:{}@{}>", phone.user, phone.at);
@@ -305,7 +310,11 @@ impl Host {
             ("Expires", &seconds),
             ("User-Agent", phone.agent),
         ];
-        self.ask((phone.at, PBX), "REGISTER", &[&headers, more].concat())
+        self.ask(
+            (phone.at, PBX),
+            "REGISTER",
+            &[&headers, extra_headers].concat(),
+        )
     }
 
     pub(super) fn sign_on(&mut self, phones: &[Device], seconds: u32) {
@@ -338,9 +347,14 @@ impl Host {
         to: SocketAddrV4,
         method: &str,
         user: u32,
-        more: &[(&str, &str)],
+        extra_headers: &[(&str, &str)],
     ) -> Sent {
-        self.ask_for(&format!("sip:{user}@{}", to.ip()), (PBX, to), method, more)
+        self.ask_for(
+            &format!("sip:{user}@{}", to.ip()),
+            (PBX, to),
+            method,
+            extra_headers,
+        )
     }
 
     /// A call of the system to its carrier, and the response.

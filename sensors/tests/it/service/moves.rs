@@ -130,11 +130,11 @@ fn an_office_that_goes_after_a_move_is_missed() {
 fn damaged_bytes_and_those_of_another_server_are_ignored() {
     let mut host = troubled().0;
     let (mut next, bytes) = host.successor(15);
-    for place in 0..bytes.len() {
+    for index in 0..bytes.len() {
         let mut damaged = bytes.clone();
-        damaged[place] ^= 1;
+        damaged[index] ^= 1;
         next.import(&damaged);
-        next.import(&bytes[..place]);
+        next.import(&bytes[..index]);
     }
     next.import(&host.tracker.save().unwrap());
     next.place(2, false);

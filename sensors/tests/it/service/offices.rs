@@ -96,12 +96,12 @@ fn only_the_system_closes_the_connection_that_a_phone_has_kept() {
 
 #[test]
 fn a_connection_that_ends_at_once_or_with_the_system_says_nothing_of_its_phone() {
-    for (kept, restarts) in [(1, false), (60, true)] {
+    for (open_seconds, restarts) in [(1, false), (60, true)] {
         let mut host = host();
         let [phone] = office(1);
         host.connect(phone.at, PBX);
         host.sign_on(&[phone], 3_600);
-        host.after(kept);
+        host.after(open_seconds);
         host.segment((PBX, phone.at), FIN | ACK, b"");
         host.after(1);
         if restarts {

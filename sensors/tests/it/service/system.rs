@@ -150,8 +150,8 @@ fn registrations_fail_by_three_faults_or_by_refusals_of_several_phones() {
         let mut host = Host::with_twin();
         host.sign_on(&phones[..known], 600);
         host.summary();
-        for place in refused.iter() {
-            host.turn_down(&[phones[*place]], status);
+        for index in refused.iter() {
+            host.turn_down(&[phones[*index]], status);
         }
         assert_eq!(
             host.outcomes(0).registrations,
@@ -216,7 +216,7 @@ fn phones_that_lapse_because_the_system_refuses_them_are_no_gone_office() {
 #[test]
 fn calls_fail_by_five_refusals_in_ten_minutes_or_eight_in_a_row() {
     let [phone] = office(1);
-    for (callees, apart, status, expected) in [
+    for (callees, gap_seconds, status, expected) in [
         (&[1, 2, 3, 1][..], 1, 503, Unknown),
         (&[1, 2, 3, 1, 1], 1, 503, Fails(503)),
         (&[1, 2, 3, 1, 1], 200, 503, Unknown),
@@ -230,12 +230,12 @@ fn calls_fail_by_five_refusals_in_ten_minutes_or_eight_in_a_row() {
         host.sign_on(&[phone], 3_600);
         for callee in callees {
             host.dial((phone.at, phone.user), *callee, status);
-            host.after(apart);
+            host.after(gap_seconds);
         }
         assert_eq!(
             host.outcomes(0).calls,
             expected,
-            "{callees:?}, {apart} s apart, get {status}"
+            "{callees:?}, {gap_seconds} s apart, get {status}"
         );
     }
 }

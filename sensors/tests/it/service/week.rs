@@ -107,24 +107,24 @@ impl Week {
         )
     }
 
-    fn live(&mut self, place: usize) {
-        let kind = self.members[place].kind;
-        let was_on = self.members[place].is_on;
+    fn live(&mut self, index: usize) {
+        let kind = self.members[index].kind;
+        let was_on = self.members[index].is_on;
         let time = self.now % DAY;
         if kind == Kind::Laptop && time == 0 {
             let works = self.now < 5 * DAY && self.below(10) != 0;
             let hours = 7 * HOUR + self.below(2 * HOUR)..16 * HOUR + self.below(2 * HOUR);
-            self.members[place].hours = if works { hours } else { 0..0 };
+            self.members[index].hours = if works { hours } else { 0..0 };
         }
         let is_on = match kind {
             Kind::Desk => true,
-            Kind::Laptop => self.members[place].hours.contains(&time),
+            Kind::Laptop => self.members[index].hours.contains(&time),
             Kind::App => was_on != self.happens_every(2 * HOUR),
         };
         if is_on && !was_on {
             let mobile = self.outsider(0x6440_0000);
             let is_away = kind == Kind::App && self.below(3) != 0;
-            let member = &mut self.members[place];
+            let member = &mut self.members[index];
             member.device.at = if is_away {
                 mobile
             } else {
@@ -132,7 +132,7 @@ impl Week {
             };
             member.refresh_at = self.now;
         }
-        let member = &mut self.members[place];
+        let member = &mut self.members[index];
         member.is_on = is_on;
         if is_on && member.refresh_at <= self.now {
             let seconds = if kind == Kind::Desk { 3_600 } else { 900 };
@@ -142,7 +142,7 @@ impl Week {
             self.host.answer(&plain, 401, &[]);
             self.host.sign_on(&[member.device], seconds as u32);
         }
-        let phase = self.now + STEP * place as u64;
+        let phase = self.now + STEP * index as u64;
         if is_on && (!was_on || phase.is_multiple_of(ANSWERED_EVERY)) {
             self.host.check(&[member.device]);
         } else if !is_on && phase % CHECK_EVERY <= STEP && self.now < member.registered_until {
@@ -152,8 +152,8 @@ impl Week {
     }
 
     fn any_member(&mut self) -> (Device, bool) {
-        let place = self.below(self.members.len() as u64) as usize;
-        (self.members[place].device, self.members[place].is_on)
+        let index = self.below(self.members.len() as u64) as usize;
+        (self.members[index].device, self.members[index].is_on)
     }
 
     /// Asterisk answers 503 for a phone that it cannot reach.
@@ -236,8 +236,8 @@ impl Week {
     }
 
     fn step(&mut self) {
-        for place in 0..self.members.len() {
-            self.live(place);
+        for index in 0..self.members.len() {
+            self.live(index);
         }
         if self.now.is_multiple_of(540) {
             self.host.register_trunk(&[401, 200]);

@@ -103,15 +103,15 @@ fn stolen_account(wire: &mut Wire) {
     }
     // Cuba, Sierra Leone, the Maldives, Somalia, Latvia, the Solomon Islands, and two satellite
     // networks.
-    let places = [
+    let prefixes = [
         "0053", "00232", "00960", "00252", "00371", "00677", "00870", "00881",
     ];
     for number in 0..40 {
-        let place = places[number % places.len()];
+        let prefix = prefixes[number % prefixes.len()];
         let call = Call::sign(
             wire,
             &phones[4],
-            &format!("{place}90012{number:03}"),
+            &format!("{prefix}90012{number:03}"),
             PASSWORD,
         );
         rest(wire, 4);

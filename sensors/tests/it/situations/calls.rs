@@ -51,12 +51,18 @@ fn cancelled_calls(wire: &mut Wire) {
 type Planned = (Phone, String, u64);
 
 /// Overlapping calls that begin some seconds apart. Callers without a name send no credentials.
-fn overlapping(wire: &mut Wire, apart: u64, heard: u16, last: u16, calls: &[Planned]) {
+fn overlapping(
+    wire: &mut Wire,
+    gap_seconds: u64,
+    provisional_status: u16,
+    final_status: u16,
+    calls: &[Planned],
+) {
     let mut open: Vec<(u64, Call)> = Vec::new();
     let mut waiting = calls.iter();
     let mut second = 0;
     while !open.is_empty() || waiting.len() != 0 {
-        if second % apart == 0
+        if second % gap_seconds == 0
             && let Some((caller, user, lasts)) = waiting.next()
         {
             let call = if caller.user.is_empty() {
@@ -64,11 +70,11 @@ fn overlapping(wire: &mut Wire, apart: u64, heard: u16, last: u16, calls: &[Plan
             } else {
                 Call::sign(wire, caller, user, PASSWORD)
             };
-            call.hear(wire, heard);
+            call.hear(wire, provisional_status);
             open.push((second + lasts, call));
         }
         for (_, call) in open.extract_if(.., |(end, _)| *end <= second) {
-            call.end(wire, last);
+            call.end(wire, final_status);
         }
         rest(wire, 1);
         second += 1;

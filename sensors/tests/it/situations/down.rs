@@ -83,15 +83,15 @@ fn rack_without_power(wire: &mut Wire) {
     for _round in 0..8 {
         for system in RACK {
             for (number, phone) in phones.iter().enumerate() {
-                let way = (phone.at, sip_at(system));
+                let ends = (phone.at, sip_at(system));
                 let plain = wire.register(phone, None);
-                let lamp = first("SUBSCRIBE", way.0, (way.1, "400"), wire.fresh());
+                let lamp = first("SUBSCRIBE", ends.0, (ends.1, "400"), wire.fresh());
                 if number % 20 == 0 {
-                    send_undelivered(wire, way, &plain, ROUTER, Unreachable::Host);
+                    send_undelivered(wire, ends, &plain, ROUTER, Unreachable::Host);
                 } else {
-                    wire.send(way.0, way.1, &plain);
+                    wire.send(ends.0, ends.1, &plain);
                 }
-                wire.send(way.0, way.1, &lamp);
+                wire.send(ends.0, ends.1, &lamp);
             }
             rest(wire, 12);
         }

@@ -90,15 +90,20 @@ fn forged_calls(wire: &mut Wire) {
     call(wire, (PBX, sip_at(CARRIER)), "+4822555010", 5, 200);
     rest(wire, 300);
     for number in 0..12_000_u32 {
-        let way = (forged(number), PBX);
+        let ends = (forged(number), PBX);
         let user = (100 + number * 7 % 900).to_string();
-        let invite = first("INVITE", way.0, (PBX, &user), u64::from(number) + 1_000_000);
-        wire.send(way.0, PBX, &invite);
+        let invite = first(
+            "INVITE",
+            ends.0,
+            (PBX, &user),
+            u64::from(number) + 1_000_000,
+        );
+        wire.send(ends.0, PBX, &invite);
         // The system answers half of the calls.
         if number % 4 < 2 {
             wire.send(
                 PBX,
-                way.0,
+                ends.0,
                 &answer(&invite, if number % 10 == 0 { 480 } else { 404 }),
             );
         }
@@ -117,28 +122,28 @@ fn forged_subscriptions(wire: &mut Wire) {
         .collect();
     sign_in(wire, &homes);
     rest(wire, 300);
-    let names: Vec<SocketAddrV4> = (0..180)
+    let forged_sources: Vec<SocketAddrV4> = (0..180)
         .map(forged)
         .chain(homes.iter().map(|phone| phone.at))
         .collect();
     for iteration in 0..25 {
-        for name in &names {
+        for source in &forged_sources {
             let owner = phone(
-                name.ip().octets(),
-                name.port(),
+                source.ip().octets(),
+                source.port(),
                 &(100 + iteration).to_string(),
             );
             let made_up = wire.authorize(&owner, "x", &format!("made-up-{iteration}"));
             let number = wire.fresh();
-            let subscribe = request("SUBSCRIBE", *name, (PBX, &owner.user), number)
+            let subscribe = request("SUBSCRIBE", *source, (PBX, &owner.user), number)
                 .header("To", format!("<sip:{}@{}>", owner.user, PBX.ip()))
                 .header("Event", "message-summary")
                 .header("Authorization", made_up)
                 .build();
-            wire.send(*name, PBX, &subscribe);
+            wire.send(*source, PBX, &subscribe);
             wire.send(
                 PBX,
-                *name,
+                *source,
                 &challenged(&sip::parse(&subscribe).unwrap(), "fresh", ""),
             );
         }
@@ -151,9 +156,9 @@ fn unrequested_dns_answers(wire: &mut Wire) {
     let resolver = at(RESOLVER, 53);
     for iteration in 0..3_000_u16 {
         if iteration % 100 == 0 {
-            let asks = at(SYSTEM, 40_000 + iteration);
-            wire.send(asks, resolver, &name_question(iteration));
-            wire.send(resolver, asks, &name_answer(iteration, 1));
+            let client = at(SYSTEM, 40_000 + iteration);
+            wire.send(client, resolver, &name_question(iteration));
+            wire.send(resolver, client, &name_answer(iteration, 1));
         }
         let server = at(
             [203, 0, 113, 60 + u8::try_from(iteration % 60).unwrap()],

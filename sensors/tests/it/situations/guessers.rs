@@ -93,19 +93,19 @@ fn register_behind(wire: &mut Wire, phone: &Phone, headers: &[(String, String)],
     let nonce = format!("behind-{}", wire.fresh());
     let authorization = wire.authorize(phone, password, &nonce);
     for credentials in [None, Some(authorization.as_str())] {
-        let asked = behind(wire, phone, headers, credentials);
-        if asked.len() < 1_400 {
-            wire.send(phone.at, PBX, &asked);
+        let request_bytes = behind(wire, phone, headers, credentials);
+        if request_bytes.len() < 1_400 {
+            wire.send(phone.at, PBX, &request_bytes);
         } else {
-            wire.send_in_fragments(phone.at, PBX, &asked);
+            wire.send_in_fragments(phone.at, PBX, &request_bytes);
         }
-        let is_in = credentials.is_some() && password == PASSWORD;
-        let said = if is_in {
-            answer(&asked, 200)
+        let is_accepted = credentials.is_some() && password == PASSWORD;
+        let response = if is_accepted {
+            answer(&request_bytes, 200)
         } else {
-            challenged(&sip::parse(&asked).unwrap(), &nonce, "")
+            challenged(&sip::parse(&request_bytes).unwrap(), &nonce, "")
         };
-        wire.send(PBX, phone.at, &said);
+        wire.send(PBX, phone.at, &response);
     }
 }
 

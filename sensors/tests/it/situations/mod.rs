@@ -122,7 +122,11 @@ impl Situation {
             .iter()
             .map(|guest| IpNet::from(IpAddr::from(*guest)))
             .collect();
-        let never = self.own.iter().map(|items| IpAddr::from(*items)).collect();
+        let never = self
+            .own
+            .iter()
+            .map(|address| IpAddr::from(*address))
+            .collect();
         Policy {
             never,
             protected,
@@ -136,15 +140,16 @@ impl Situation {
         talk::rest(&mut wire, 10);
         let known = wire.engine.drain_registered();
         let blocked = |address: &Address| {
-            let by = wire
+            let rules = wire
                 .verdicts
                 .iter()
                 .filter(|verdict| self.is_blocked(verdict, *address));
-            let mut by: BTreeSet<&str> = by.map(|verdict| verdict.observed.rule.name()).collect();
+            let mut rules: BTreeSet<&str> =
+                rules.map(|verdict| verdict.observed.rule.name()).collect();
             if self.blocks_countries && !known.contains(&IpAddr::from(*address)) {
-                by.insert("the country block");
+                rules.insert("the country block");
             }
-            (!by.is_empty()).then(|| format!("{} by {by:?}", Ipv4Addr::from(*address)))
+            (!rules.is_empty()).then(|| format!("{} by {rules:?}", Ipv4Addr::from(*address)))
         };
         let named = self.named();
         Judged {

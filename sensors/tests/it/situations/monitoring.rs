@@ -60,16 +60,21 @@ fn health_checks(wire: &mut Wire) {
 fn probe_asks_six(wire: &mut Wire) {
     for _minute in 0..60 {
         for (number, system) in SYSTEMS.into_iter().enumerate() {
-            let way = (sip_at(PROBE), sip_at(system));
+            let ends = (sip_at(PROBE), sip_at(system));
             let number_of_request = wire.fresh();
-            let asked = request("OPTIONS", way.0, (way.1, "healthcheck"), number_of_request)
-                .header("To", format!("<sip:healthcheck@{}>", way.1.ip()))
-                .header("User-Agent", "check_sip 1.3")
-                .build();
+            let options_request = request(
+                "OPTIONS",
+                ends.0,
+                (ends.1, "healthcheck"),
+                number_of_request,
+            )
+            .header("To", format!("<sip:healthcheck@{}>", ends.1.ip()))
+            .header("User-Agent", "check_sip 1.3")
+            .build();
             match number {
-                0 | 1 => ask(wire, way, &asked, &answer(&asked, 200)),
-                5 => wire.send(way.0, way.1, &asked),
-                _ => ask(wire, way, &asked, &answer(&asked, 404)),
+                0 | 1 => ask(wire, ends, &options_request, &answer(&options_request, 200)),
+                5 => wire.send(ends.0, ends.1, &options_request),
+                _ => ask(wire, ends, &options_request, &answer(&options_request, 404)),
             }
             rest(wire, 2);
         }
@@ -78,14 +83,14 @@ fn probe_asks_six(wire: &mut Wire) {
 }
 
 fn administrator_asks(wire: &mut Wire) {
-    let way = (sip_at(ADMINISTRATOR), PBX);
+    let ends = (sip_at(ADMINISTRATOR), PBX);
     for _minute in 0..60 {
         let number = wire.fresh();
-        let asked = request("OPTIONS", way.0, (PBX, "101"), number)
+        let options_request = request("OPTIONS", ends.0, (PBX, "101"), number)
             .header("To", "<sip:101@198.51.100.10>")
             .header("User-Agent", "sipsak 0.9.8.1")
             .build();
-        ask(wire, way, &asked, &answer(&asked, 200));
+        ask(wire, ends, &options_request, &answer(&options_request, 200));
         rest(wire, 60);
     }
 }

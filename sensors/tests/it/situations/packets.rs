@@ -22,14 +22,14 @@ pub(super) enum Unreachable {
 /// Sends a datagram that cannot be delivered, and the ICMP error about it.
 pub(super) fn send_undelivered(
     wire: &mut Wire,
-    way: Way,
+    ends: Way,
     payload: &[u8],
-    by: Address,
-    why: Unreachable,
+    reporter: Address,
+    code: Unreachable,
 ) {
-    wire.send(way.0, way.1, payload);
-    let lost = ipv4(way.0, way.1, payload);
-    let mut message = vec![3, why as u8, 0, 0, 0, 0, 0, 0];
+    wire.send(ends.0, ends.1, payload);
+    let lost = ipv4(ends.0, ends.1, payload);
+    let mut message = vec![3, code as u8, 0, 0, 0, 0, 0, 0];
     // Linux and most routers return as much as fits into 576 bytes.
     message.extend_from_slice(&lost[..lost.len().min(548)]);
     let sum = message
@@ -41,7 +41,7 @@ pub(super) fn send_undelivered(
     message[2..4].copy_from_slice(&checksum.to_be_bytes());
     let length = u16::try_from(20 + message.len()).unwrap().to_be_bytes();
     let header = [0x45, 0xc0, length[0], length[1], 0, 1, 0, 0, 64, 1, 0, 0];
-    wire.frame(&[&header, &by[..], &way.0.ip().octets(), &message].concat());
+    wire.frame(&[&header, &reporter[..], &ends.0.ip().octets(), &message].concat());
 }
 
 /// A TCP connection, segment by segment.
@@ -149,20 +149,20 @@ pub(super) fn name_question(id: u16) -> Vec<u8> {
 }
 
 /// A TFTP request. The server answers from a port of its own (RFC 1350, 4).
-pub(super) fn fetch(wire: &mut Wire, client: SocketAddrV4, name: &str, is_there: bool) {
+pub(super) fn fetch(wire: &mut Wire, client: SocketAddrV4, name: &str, file_exists: bool) {
     let server = Ipv4Addr::from(super::SYSTEM);
-    let asked = [b"\0\x01", name.as_bytes(), b"\0octet\0"].concat();
-    wire.send(client, SocketAddrV4::new(server, 69), &asked);
+    let read_request = [b"\0\x01", name.as_bytes(), b"\0octet\0"].concat();
+    wire.send(client, SocketAddrV4::new(server, 69), &read_request);
     let port = 40_000 + u16::try_from(wire.fresh() % 20_000).unwrap();
-    let answers = SocketAddrV4::new(server, port);
-    if is_there {
+    let server_end = SocketAddrV4::new(server, port);
+    if file_exists {
         wire.send(
-            answers,
+            server_end,
             client,
             &[b"\0\x03\0\x01", &[b'#'; 300][..]].concat(),
         );
-        wire.send(client, answers, b"\0\x04\0\x01");
+        wire.send(client, server_end, b"\0\x04\0\x01");
     } else {
-        wire.send(answers, client, b"\0\x05\0\x01File not found\0");
+        wire.send(server_end, client, b"\0\x05\0\x01File not found\0");
     }
 }

@@ -50,24 +50,24 @@ fn minute_is_reported_again(wire: &mut Wire) {
     let worker = phone(WORKER, 51_000, "240");
     let mut minute = Vec::new();
     for password in ["tulip", "Tulip", "tulip1", "Tulip1", "tulip!", "Tulip!"] {
-        for (message, way) in registration(wire, &worker, password)
+        for (message, ends) in registration(wire, &worker, password)
             .into_iter()
             .zip(ways(&worker).iter().cycle())
         {
-            wire.report_tls(Some(wire.now), *way, &message);
-            minute.push((wire.now, *way, message));
+            wire.report_tls(Some(wire.now), *ends, &message);
+            minute.push((wire.now, *ends, message));
         }
         rest(wire, 8);
     }
-    for (at, way, message) in minute {
-        wire.report_tls(Some(at), way, &message);
+    for (at, ends, message) in minute {
+        wire.report_tls(Some(at), ends, &message);
     }
     rest(wire, 600);
-    for (message, way) in registration(wire, &worker, PASSWORD)
+    for (message, ends) in registration(wire, &worker, PASSWORD)
         .iter()
         .zip(ways(&worker).into_iter().cycle())
     {
-        wire.report_tls(Some(wire.now), way, message);
+        wire.report_tls(Some(wire.now), ends, message);
     }
 }
 
@@ -114,14 +114,14 @@ fn reports_in_pieces(wire: &mut Wire) {
                 Some(&wire.authorize(caller, PASSWORD, &nonce)),
             );
             let last = answer(&signed, 200);
-            for (way, message) in [
+            for (ends, message) in [
                 (there, plain),
                 (back, challenge),
                 (there, signed),
                 (back, last),
             ] {
                 for piece in message.chunks(1_024) {
-                    wire.report_tls(Some(wire.now), way, piece);
+                    wire.report_tls(Some(wire.now), ends, piece);
                 }
             }
         }
@@ -130,8 +130,8 @@ fn reports_in_pieces(wire: &mut Wire) {
     let guesser = phone(GUESSER, 52_000, "701");
     for guess in 0..15 {
         let messages = registration(wire, &guesser, &format!("summer{guess}"));
-        for (message, way) in messages.iter().zip(ways(&guesser).into_iter().cycle()) {
-            wire.report_tls(Some(wire.now), way, message);
+        for (message, ends) in messages.iter().zip(ways(&guesser).into_iter().cycle()) {
+            wire.report_tls(Some(wire.now), ends, message);
         }
         rest(wire, 2);
     }

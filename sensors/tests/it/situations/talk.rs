@@ -22,10 +22,10 @@ pub(super) const fn sip_at([a, b, c, d]: Address) -> SocketAddrV4 {
 /// Consecutive addresses.
 pub(super) const fn row<const N: usize>(from: Address) -> [Address; N] {
     let mut addresses = [from; N];
-    let mut at = 1;
-    while at < N {
-        addresses[at][3] = addresses[at - 1][3] + 1;
-        at += 1;
+    let mut index = 1;
+    while index < N {
+        addresses[index][3] = addresses[index - 1][3] + 1;
+        index += 1;
     }
     addresses
 }
@@ -75,8 +75,8 @@ pub(super) fn proxy_challenge(request: &[u8], nonce: &str) -> Vec<u8> {
 }
 
 /// A request and its response.
-pub(super) fn ask(wire: &mut Wire, way: Way, request: &[u8], answer: &[u8]) {
-    let (from, to) = way;
+pub(super) fn ask(wire: &mut Wire, ends: Way, request: &[u8], answer: &[u8]) {
+    let (from, to) = ends;
     wire.send(from, to, request);
     wire.wait(Duration::from_millis(15));
     wire.send(to, from, answer);
@@ -84,26 +84,26 @@ pub(super) fn ask(wire: &mut Wire, way: Way, request: &[u8], answer: &[u8]) {
 }
 
 /// An OPTIONS request, as from monitoring or another telephone system.
-pub(super) fn options(wire: &mut Wire, way: Way, user: &str, status: u16) {
-    let options = first("OPTIONS", way.0, (way.1, user), wire.fresh());
-    ask(wire, way, &options, &answer(&options, status));
+pub(super) fn options(wire: &mut Wire, ends: Way, user: &str, status: u16) {
+    let options = first("OPTIONS", ends.0, (ends.1, user), wire.fresh());
+    ask(wire, ends, &options, &answer(&options, status));
 }
 
 /// A registration at any system: challenged first, then accepted or rejected by the password.
 pub(crate) fn register_at(wire: &mut Wire, phone: &Phone, at: SocketAddrV4, password: &str) {
-    let way = (phone.at, at);
+    let ends = (phone.at, at);
     let nonce = format!("{:08x}", wire.fresh().wrapping_mul(0x9e37_79b9));
     let plain = wire.register(phone, None);
     ask(
         wire,
-        way,
+        ends,
         &plain,
         &challenged(&sip::parse(&plain).unwrap(), &nonce, ""),
     );
     let authorization = wire.authorize(phone, password, &nonce);
     let signed = wire.register(phone, Some(&authorization));
     let status = if password == PASSWORD { 200 } else { 403 };
-    ask(wire, way, &signed, &answer(&signed, status));
+    ask(wire, ends, &signed, &answer(&signed, status));
 }
 
 /// Phones register at the telephone system, one after the other.
@@ -184,8 +184,8 @@ impl Call {
     pub(super) fn end(&self, wire: &mut Wire, status: u16) {
         let answer = answer(&self.invite, status);
         wire.send(self.way.1, self.way.0, &answer);
-        let said = sip::parse(&answer).unwrap();
-        let tag = String::from_utf8(said.to().unwrap().tag().unwrap().to_vec()).unwrap();
+        let response = sip::parse(&answer).unwrap();
+        let tag = String::from_utf8(response.to().unwrap().tag().unwrap().to_vec()).unwrap();
         let to = format!("<sip:{}@{}>;tag={tag}", self.user, self.way.1.ip());
         let ack = request("ACK", self.way.0, (self.way.1, &self.user), self.number)
             .header("To", to)
@@ -203,11 +203,11 @@ impl Call {
 }
 
 /// A call that is answered or refused after some seconds.
-pub(super) fn call(wire: &mut Wire, way: Way, user: &str, rings: u64, status: u16) {
-    let call = Call::place(wire, way, user);
-    if rings > 0 {
+pub(super) fn call(wire: &mut Wire, ends: Way, user: &str, ring_seconds: u64, status: u16) {
+    let call = Call::place(wire, ends, user);
+    if ring_seconds > 0 {
         call.hear(wire, 180);
-        rest(wire, rings);
+        rest(wire, ring_seconds);
     }
     call.end(wire, status);
 }

@@ -25,7 +25,7 @@ impl Engine {
                 .into_iter()
                 .filter(|startable| startable.exclusivity == Exclusivity::Sole)
             {
-                let _said_in_its_log = self.finish(
+                let _start_result = self.finish(
                     ceph,
                     &EngineRequest::Start(server.epoch_token, server.definition),
                     now,
@@ -47,15 +47,16 @@ impl Engine {
         let is_new = |startable: &Startable| {
             self.borrowed
                 .iter()
-                .all(|its| its.epoch_token.server != startable.epoch_token.server)
+                .all(|borrowed| borrowed.epoch_token.server != startable.epoch_token.server)
         };
-        let all = self
+        let servers = self
             .startable
             .iter()
             .filter(|startable| is_wanted(startable) && is_new(startable))
             .chain(&self.borrowed);
-        let all = Vec::from_iter(all.cloned());
-        all.into_iter()
+        let servers = Vec::from_iter(servers.cloned());
+        servers
+            .into_iter()
             .filter_map(|server| self.start_alone(ceph, server, now))
             .collect()
     }

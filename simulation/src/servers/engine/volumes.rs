@@ -129,13 +129,13 @@ impl Engine {
         is_second: bool,
     ) -> Result<bool, Problem> {
         let server = epoch_token.server;
-        let is_there = self
+        let volume_exists = self
             .store(ceph, pool, server)?
             .volume(server, pool)
             .is_some();
         self.admit(epoch_token)?;
-        let present = self.find(ceph, server)?.map(|(pool, _)| pool);
-        if is_there || (present.is_some() && !is_second) {
+        let current_pool = self.find(ceph, server)?.map(|(pool, _)| pool);
+        if volume_exists || (current_pool.is_some() && !is_second) {
             return if self.is_recorded(epoch_token, pool) {
                 Ok(false)
             } else {
@@ -144,7 +144,7 @@ impl Engine {
         }
         let record = self.records.entry(server).or_default();
         record.volume = Some((pool.to_owned(), epoch_token.epoch));
-        record.second = present;
+        record.second = current_pool;
         self.store(ceph, pool, server)?.drafts.insert(server);
         Ok(true)
     }
@@ -265,8 +265,10 @@ impl Engine {
             self.remove_if_empty(ceph, server, true)?;
         }
         let record = self.records.entry(server).or_default();
-        let kept = record.second.take().filter(|second| second != pool);
-        record.volume = kept.map(|kept| (kept, epoch)).or(record.volume.take());
+        let remaining_pool = record.second.take().filter(|second| second != pool);
+        record.volume = remaining_pool
+            .map(|remaining_pool| (remaining_pool, epoch))
+            .or(record.volume.take());
         record.dropped = Some(epoch);
         Ok(())
     }
@@ -345,7 +347,7 @@ impl Engine {
         &mut self,
         ceph: &mut Ceph,
         server: ServerId,
-        next: impl FnOnce(u64) -> u64,
+        update_writes: impl FnOnce(u64) -> u64,
     ) -> Option<u64> {
         let (pool, cached) = self.caches.get_mut(&server)?;
         let is_shared = pool == SHARED;
@@ -359,7 +361,7 @@ impl Engine {
         if is_shared && volume.writes != *cached {
             ceph.foreign_write.get_or_insert((server, self.host));
         }
-        volume.writes = next(volume.writes);
+        volume.writes = update_writes(volume.writes);
         *cached = volume.writes;
         Some(volume.writes)
     }

@@ -53,12 +53,12 @@ impl World {
 
     pub(super) fn check_certificates(&mut self, side: Side) {
         let mut seen = BTreeSet::new();
-        let twice = self
+        let duplicate = self
             .state(side)
             .certificates()
             .flat_map(|certificate| certificate.names)
             .find(|name| !seen.insert(*name));
-        if let Some(name) = twice {
+        if let Some(name) = duplicate {
             self.find(
                 Check::AddressTwice,
                 format!("two servers have a certificate for {name}"),

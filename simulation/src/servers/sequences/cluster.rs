@@ -136,8 +136,8 @@ impl Cluster {
         self.model.host_is_active(host).is_some()
     }
 
-    pub(super) fn is(&self, host: HostId, is_so: impl Fn(&Machine) -> bool) -> bool {
-        self.machines.get(&host).is_some_and(is_so)
+    pub(super) fn is(&self, host: HostId, predicate: impl Fn(&Machine) -> bool) -> bool {
+        self.machines.get(&host).is_some_and(predicate)
     }
 
     pub(super) const fn has_leader(&self) -> bool {
@@ -289,10 +289,10 @@ impl Cluster {
             machine.is_connected()
                 || (members.len() == 1 && machine.power == Power::On && !machine.is_crashed)
         };
-        let all = voters.clone().count();
-        let here = voters.filter(|host| self.is(**host, is_connected)).count();
-        self.leader =
-            (all < 2 * here).then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
+        let voter_count = voters.clone().count();
+        let connected_voters = voters.filter(|host| self.is(**host, is_connected)).count();
+        self.leader = (voter_count < 2 * connected_voters)
+            .then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
         for (host, machine) in &mut self.machines {
             if self.leader.is_some() && is_connected(machine) && members.contains(host) {
                 machine.in_majority_since.get_or_insert(self.now);
@@ -387,12 +387,12 @@ impl Cluster {
 
     /// The claims that each host acts on by its own state, with the servers that keep them valid.
     pub(super) fn announced(&self) -> Vec<(HostId, Claim)> {
-        let on = self
+        let powered_engines = self
             .site
             .engines
             .iter()
             .filter(|(host, _)| self.is(**host, |machine| machine.power == Power::On));
-        let all = on.flat_map(|(host, engine)| {
+        let valid_claims = powered_engines.flat_map(|(host, engine)| {
             claims(self.state_at(*host), *host)
                 .into_iter()
                 .filter_map(|mut claim| {
@@ -402,7 +402,7 @@ impl Cluster {
                     (!claim.servers.is_empty()).then_some((*host, claim))
                 })
         });
-        all.collect()
+        valid_claims.collect()
     }
 
     /// Runs the hooks. A host that is cut off from the others still reaches its provider.
@@ -444,13 +444,13 @@ impl Cluster {
         else {
             return true;
         };
-        let gets =
+        let receives_packets =
             |host: &HostId| routing.on_move.is_none() || self.switched.get(&address) == Some(host);
         !routing.is_routed
             || self
                 .announced()
                 .iter()
-                .any(|(host, claim)| claim.address == address && gets(host))
+                .any(|(host, claim)| claim.address == address && receives_packets(host))
     }
 
     fn report_sip(&mut self) {
@@ -492,7 +492,7 @@ impl Cluster {
                 .filter(|fault| **fault != HostFault::Stalled);
             let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
             let others = known.chain(broken).filter(|fault| !is_uplink(fault));
-            let news = others.filter_map(|fault| {
+            let reports = others.filter_map(|fault| {
                 self.state()
                     .fault_report(host, fault.clone(), broken.contains(fault))
             });
@@ -506,7 +506,7 @@ impl Cluster {
                 self.state()
                     .uplink_report(host, network, Some(lacks_carrier), verdict)
             });
-            for report in Vec::from_iter(uplinks.chain(news)) {
+            for report in Vec::from_iter(uplinks.chain(reports)) {
                 self.report_from(host, report);
             }
         }
@@ -671,17 +671,17 @@ impl Cluster {
             model: std::mem::take(&mut self.model),
             views: std::mem::take(&mut self.views),
         };
-        let read = folded
+        let reloaded = folded
             .hashed_frames()
             .and_then(|frames| Folded::from_frames(&frames));
-        let read = read.map(|(read, _)| read).unwrap_or_default();
+        let reloaded = reloaded.map(|(reloaded, _)| reloaded).unwrap_or_default();
         assert!(
-            read.progress() == folded.progress(),
+            reloaded.progress() == folded.progress(),
             "a saved state is read back as another one"
         );
         Folded {
             model: self.model,
             views: self.views,
-        } = read;
+        } = reloaded;
     }
 }

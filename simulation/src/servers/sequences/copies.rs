@@ -34,13 +34,15 @@ impl World {
         choice: &mut Choice,
         suits: impl Fn(&Destination) -> bool,
     ) -> Option<Schedule> {
-        let all = self
+        let schedules = self
             .source
             .state()
             .plans()
             .map(|plan| &plan.schedule)
             .filter(|schedule| suits(&schedule.destination));
-        choice.among(all, |schedule| schedule.name.clone()).cloned()
+        choice
+            .among(schedules, |schedule| schedule.name.clone())
+            .cloned()
     }
 
     pub(super) fn replicate(&mut self, choice: &mut Choice) -> Option<()> {
@@ -199,12 +201,12 @@ impl World {
             weekly: 0,
             monthly: 0,
         };
-        let usual = users::dataset(choice.host(self, |_| true)?);
+        let default_dataset = users::dataset(choice.host(self, |_| true)?);
         Some(Dataset {
             name: name.to_owned(),
             retention,
             tests_each_backup: choice.chance_per_mille(200),
-            ..usual
+            ..default_dataset
         })
     }
 
@@ -339,8 +341,8 @@ impl World {
     }
 
     pub(super) fn take_over_all(&mut self, choice: &mut Choice) -> Option<()> {
-        let mut all = self.points_at_site();
-        if all.is_empty() || !self.site.has_leader() {
+        let mut candidates = self.points_at_site();
+        if candidates.is_empty() || !self.site.has_leader() {
             return None;
         }
         if choice.chance_per_mille(750) {
@@ -348,15 +350,15 @@ impl World {
                 self.set_power(Side::Source, host, Power::Off);
             }
         }
-        all.retain(|(_, id)| messages::is_among_all(self.site.state(), *id));
-        all.dedup_by_key(|(name, _)| name.clone());
-        let present = Vec::from_iter(self.site.state().servers().map(|server| server.id));
-        for (name, id) in all {
+        candidates.retain(|(_, id)| messages::is_among_all(self.site.state(), *id));
+        candidates.dedup_by_key(|(name, _)| name.clone());
+        let servers_before = Vec::from_iter(self.site.state().servers().map(|server| server.id));
+        for (name, id) in candidates {
             if self
                 .take_over_at_site(&format!("--all: {name}"), id, None)
                 .is_some()
             {
-                self.check_takeover_of_all(id, &present);
+                self.check_takeover_of_all(id, &servers_before);
             }
         }
         Some(())
@@ -380,13 +382,17 @@ impl World {
 
     pub(super) fn take_over_at_site(
         &mut self,
-        words: &str,
+        arguments: &str,
         id: ServerId,
         point: Option<RecoveryPointId>,
     ) -> Option<()> {
         let command = ComputeCommand::Remote(RemoteCommand::TakeOver { server: id, point });
-        self.ask(Side::Site, &format!("site takeover main {words}"), command)
-            .ok()?;
+        self.ask(
+            Side::Site,
+            &format!("site takeover main {arguments}"),
+            command,
+        )
+        .ok()?;
         self.note_takeover_at_site(id);
         Some(())
     }
@@ -398,22 +404,26 @@ impl World {
         }
         self.follow_site();
         let state = self.source.state();
-        let away = state
+        let taken_over = state
             .servers()
             .filter(|server| state.taken_over_by(server.id).is_some());
-        let mut away = Vec::from_iter(away.map(|server| (server.profile.name.clone(), server.id)));
-        away.sort();
+        let mut taken_over =
+            Vec::from_iter(taken_over.map(|server| (server.profile.name.clone(), server.id)));
+        taken_over.sort();
         let host = choice.host(self, |_| true);
         let to = if host.is_some() && choice.chance_per_mille(300) {
             host
         } else {
             None
         };
-        for (name, id) in away.into_iter().take(if choice.chance_per_mille(600) {
-            usize::MAX
-        } else {
-            1
-        }) {
+        for (name, id) in taken_over
+            .into_iter()
+            .take(if choice.chance_per_mille(600) {
+                usize::MAX
+            } else {
+                1
+            })
+        {
             let line = format!(
                 "site failback offsite {name}{}",
                 to.map(|to| format!(" --to h{to}")).unwrap_or_default()

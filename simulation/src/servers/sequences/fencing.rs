@@ -104,20 +104,20 @@ impl World {
         let host = self
             .busy_host(choice)
             .filter(|host| self.source.follows(*host))?;
-        let (freeze, what) = match choice.prng.below(3) {
+        let (freeze, hung_processes) = match choice.prng.below(3) {
             0 => (Freeze::All, "all processes"),
             1 => (Freeze::Servers, "all processes but the fence agent"),
             _ => (Freeze::Agent, "Palisade's processes"),
         };
-        let doomed = if freeze == Freeze::Agent {
+        let hung_servers = if freeze == Freeze::Agent {
             Vec::new()
         } else {
             Vec::from_iter(self.servers_that_standbys_know(host))
         };
-        self.note_fault(&format!("{what} of h{host} hang"));
+        self.note_fault(&format!("{hung_processes} of h{host} hang"));
         self.end_palisade(host);
         self.source.site.phones.frozen.insert(host, freeze);
-        self.judge.plain.hung = doomed;
+        self.judge.plain.hung = hung_servers;
         // The kernel takes that long to find a server mute, and the standby a moment more.
         self.fault_at = self.now + MUTE_AFTER + Duration::from_secs(10);
         Some(())
@@ -159,9 +159,14 @@ impl World {
         Some(())
     }
 
-    fn spoil_path(&mut self, choice: &mut Choice, flaw: PathFault, what: &str) -> Option<()> {
+    fn spoil_path(
+        &mut self,
+        choice: &mut Choice,
+        fault: PathFault,
+        description: &str,
+    ) -> Option<()> {
         let lan = self.source.state().network("lan")?;
-        let host = if flaw == PathFault::Filtered {
+        let host = if fault == PathFault::Filtered {
             choice.host(self, |_| true)
         } else {
             self.busy_host(choice)
@@ -170,10 +175,10 @@ impl World {
         if !self.source.state().is_probed(lan) || self.source.members().len() <= 1 {
             return None;
         }
-        self.note_fault(&format!("h{host} {what}"));
-        self.source.site.phones.path_faults.insert(host, flaw);
-        if flaw == PathFault::Unplugged
-            || (flaw == PathFault::Split && choice.chance_per_mille(700))
+        self.note_fault(&format!("h{host} {description}"));
+        self.source.site.phones.path_faults.insert(host, fault);
+        if fault == PathFault::Unplugged
+            || (fault == PathFault::Split && choice.chance_per_mille(700))
         {
             self.set_cut(host, true);
         }

@@ -267,9 +267,9 @@ impl World {
             .filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
         (staying.len() <= 2 * answering.count()).then_some(())?;
         self.read_news();
-        let before = self.source.state().clone();
+        let state_before = self.source.state().clone();
         let question = question_for_removal(self.source.state(), host);
-        let named = self.named_by(&question, host);
+        let announced_losses = self.named_by(&question, host);
         self.submit(
             Side::Source,
             &format!("host remove h{host}"),
@@ -277,9 +277,9 @@ impl World {
         )
         .ok()?;
         self.fault_at = self.now;
-        self.give_up(&named, None);
+        self.give_up(&announced_losses, None);
         self.exempt_moves(None, Exemption::HostRemoved);
-        self.check_removal(host, &before, &question);
+        self.check_removal(host, &state_before, &question);
         Some(())
     }
 
@@ -313,11 +313,11 @@ impl World {
         }
         self.set_power(Side::Source, survivor, Power::On);
         self.read_news();
-        let before = self.source.state().clone();
+        let state_before = self.source.state().clone();
         self.source.go_on_alone(survivor);
         self.note_fault(&format!("recover --force-new-cluster on h{survivor}"));
         self.exempt_moves(None, Exemption::HostRemoved);
-        self.check_repository(&before);
+        self.check_repository(&state_before);
         Some(())
     }
 }

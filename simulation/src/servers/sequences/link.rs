@@ -50,8 +50,8 @@ pub(super) const fn secret() -> Sealed {
     }
 }
 
-fn refused(why: String) -> Problem {
-    Problem::new(ProblemCode::Invalid, why)
+fn refused(reason: String) -> Problem {
+    Problem::new(ProblemCode::Invalid, reason)
 }
 
 fn sent() -> Output {
@@ -191,10 +191,10 @@ impl World {
     /// answers.
     pub(super) fn follow_site(&mut self) -> bool {
         let open = self.source.state().failbacks_from(SITE);
-        let told = self.source.state().returned_from(SITE);
+        let returned = self.source.state().returned_from(SITE);
         let is_up = self.link.up_since.is_some() && self.site.has_leader() && self.is_paired();
         let open = Vec::from_iter(open.into_iter().map(other_id));
-        let done = Vec::from_iter(told.iter().map(|(id, last)| (other_id(*id), *last)));
+        let done = Vec::from_iter(returned.iter().map(|(id, last)| (other_id(*id), *last)));
         if is_up {
             for _ in 0..=done.len() {
                 let site = SOURCE.to_owned();
@@ -217,7 +217,7 @@ impl World {
             .ok_or_else(|| problem(ProblemCode::TargetUnreachable));
         drop(self.source.report(RemoteReport::SiteAnswered {
             site: SITE.to_owned(),
-            reported: told,
+            reported: returned,
             taken_over,
         }));
         if is_up {
@@ -395,10 +395,10 @@ impl World {
             })
             .map_err(refused)?;
         let state = self.site.state();
-        let taken = state
+        let snapshot = state
             .server(server)
             .and_then(|known| state.point(server, point, &known.place));
-        let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else {
+        let Some(data) = snapshot.and_then(|snapshot| self.contents(Side::Site, snapshot)) else {
             return Ok(None);
         };
         let engine = self

@@ -25,10 +25,10 @@ impl World {
             .sent_to(SITE)
             .iter()
             .filter(|id| only.is_none_or(|only| only == **id));
-        let told = servers
+        let reports = servers
             .map(|id| state.report_for_sites(accounts, *id))
             .collect();
-        for part in self.site.state().unrecorded_from_source(SOURCE, told) {
+        for part in self.site.state().unrecorded_from_source(SOURCE, reports) {
             drop(self.site.report(RemoteReport::ServersReported {
                 source: SOURCE.to_owned(),
                 servers: part,

@@ -39,12 +39,12 @@ impl World {
         for _ in 0..MOST_ROUNDS {
             wanted.retain(|id| !self.runs_at_home(*id));
             wanted.first()?;
-            let before = wanted.len();
+            let count_before = wanted.len();
             wanted = wanted
                 .into_iter()
                 .filter_map(|id| self.follow_advice(id))
                 .collect();
-            if wanted.len() < before {
+            if wanted.len() < count_before {
                 self.note_exemption(Check::DeadEnd, Exemption::NoCopyLeft);
             }
             self.come_to_rest();
@@ -102,13 +102,13 @@ impl World {
         } else if self.newest_backup(id).is_some() {
             drop(self.delete_server((Side::Source, id)));
         } else {
-            let is_there = self.link.up_since.is_some()
+            let is_known_at_site = self.link.up_since.is_some()
                 && self
                     .site
                     .state()
                     .servers_of_source(SOURCE)
                     .any(|(server_id, _)| server_id == other_id(id));
-            if !is_there {
+            if !is_known_at_site {
                 return None;
             }
             self.site.state().points_from_site(other_id(id)).next()?;
@@ -203,13 +203,13 @@ impl World {
         let name = format!("again-{:.6}", id.to_string());
         // For a server without an address, a restore asks which of several networks it is to get.
         let has_address = point.profile.addresses().next().is_some();
-        let first = if has_address {
+        let first_network = if has_address {
             None
         } else {
             self.source.state().networks().next()
         };
         let nic = NicRequest {
-            network: first.map(|network| network.name.clone()),
+            network: first_network.map(|network| network.name.clone()),
             ..NicRequest::default()
         };
         Some(

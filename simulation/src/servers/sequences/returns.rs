@@ -201,12 +201,12 @@ impl World {
             kept.server.profile.name.clone()
         })?;
         let id = kept.server.id;
-        let then = kept.server.profile.clone();
-        let is_taken = self.source.state().named(&then.name).is_some();
+        let old_profile = kept.server.profile.clone();
+        let is_taken = self.source.state().named(&old_profile.name).is_some();
         let free_name = self.free_name(Side::Source, choice);
         let is_renamed = free_name.is_some() && (is_taken || choice.chance_per_mille(200));
-        let new = if is_renamed { free_name } else { None };
-        let name = new.clone().unwrap_or_else(|| then.name.clone());
+        let new_name = if is_renamed { free_name } else { None };
+        let name = new_name.clone().unwrap_or_else(|| old_profile.name.clone());
         let point = self
             .source
             .state()
@@ -215,18 +215,23 @@ impl World {
             .cloned();
         self.ask(
             Side::Source,
-            &format!("server undelete {} --as {name}", then.name),
+            &format!("server undelete {} --as {name}", old_profile.name),
             ComputeCommand::Undelete {
                 server: id,
-                new_name: new,
+                new_name,
             },
         )
         .ok()?;
         // A server that two clusters know comes back as a copy.
-        let back = self.source.state().named(&name)?.id;
-        if back != id {
-            self.set_desired_power((Side::Source, back), super::rules::DesiredPower::On);
-            self.note_copy((Side::Source, back), (Side::Source, id), &then, false);
+        let restored_id = self.source.state().named(&name)?.id;
+        if restored_id != id {
+            self.set_desired_power((Side::Source, restored_id), super::rules::DesiredPower::On);
+            self.note_copy(
+                (Side::Source, restored_id),
+                (Side::Source, id),
+                &old_profile,
+                false,
+            );
             point.inspect(|point| self.give_up_left_behind(Side::Source, point));
         }
         Some(())

@@ -120,9 +120,10 @@ impl World {
                         .task(started.task)
                         .cloned()
                         .inspect(|task| self.task_has_started(side, task));
-                } else if let (ComputeEvent::ServerUndeleted(back), Side::Source) = (&*event, side)
+                } else if let (ComputeEvent::ServerUndeleted(undeleted), Side::Source) =
+                    (&*event, side)
                 {
-                    self.note_undeletion(back.subject.id);
+                    self.note_undeletion(undeleted.subject.id);
                 } else if let ComputeEvent::TaskEnded(ended) = &*event {
                     self.state(side)
                         .task(ended.task)
@@ -160,7 +161,7 @@ impl World {
 
     fn task_has_ended(&mut self, side: Side, task: &Task, outcome: &TaskOutcome) {
         let Some(subject) = &task.subject else { return };
-        let why = if let TaskOutcome::Failed(problem) = outcome {
+        let problem_detail = if let TaskOutcome::Failed(problem) = outcome {
             problem.detail.as_str()
         } else {
             ""
@@ -174,7 +175,7 @@ impl World {
             .map(|to| format!(" to h{}", to.host))
             .unwrap_or_default();
         let line = format!(
-            " {now}s {}{work} of {} on h{}{to} {end} {why}",
+            " {now}s {}{work} of {} on h{}{to} {end} {problem_detail}",
             side.prefix(),
             subject.name,
             task.at.host

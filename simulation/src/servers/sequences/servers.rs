@@ -323,13 +323,13 @@ impl World {
     pub(super) fn allow_address(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let mac = AllowedAddress::Mac(Mac([2, 0, 0, 0, 0, 1]));
-        let one = if choice.chance_per_mille(200) {
+        let allowed_address = if choice.chance_per_mille(200) {
             mac
         } else {
             AllowedAddress::Range(address(choice).into())
         };
         let allowed = AllowedAddresses(if choice.chance_per_mille(850) {
-            vec![one]
+            vec![allowed_address]
         } else {
             Vec::new()
         });
@@ -348,7 +348,7 @@ impl World {
             },
         )
         .ok()?;
-        self.note_sharing((side, server.id), one);
+        self.note_sharing((side, server.id), allowed_address);
         Some(())
     }
 
@@ -514,7 +514,7 @@ impl World {
     pub(super) fn batch(&mut self, choice: &mut Choice) -> Option<()> {
         let side = Side::Source;
         let action = *choice.prng.pick(BatchAction::ALL.split_last()?.1)?;
-        let one = choice.server(self, side, |_| true)?;
+        let chosen_server = choice.server(self, side, |_| true)?;
         let state = self.state(side);
         let servers = Vec::from_iter(state.servers().map(|server| server.id));
         // A batch cannot start the other servers, and stopping them does not decide whether they
@@ -547,21 +547,21 @@ impl World {
                 self.set_desired_power((side, *id), DesiredPower::Unknown);
             }
         }
-        let line = format!("server stop {}", one.profile.name);
+        let line = format!("server stop {}", chosen_server.profile.name);
         if choice.chance_per_mille(500)
-            && free.contains(&one.id)
+            && free.contains(&chosen_server.id)
             && self
                 .ask(
                     side,
                     &line,
                     ComputeCommand::Stop {
-                        server: one.id,
+                        server: chosen_server.id,
                         grace_seconds: None,
                     },
                 )
                 .is_ok()
         {
-            self.set_desired_power((side, one.id), DesiredPower::Off);
+            self.set_desired_power((side, chosen_server.id), DesiredPower::Off);
         }
         // The leader begins the batch's items within a second.
         for _ in 0..2 {

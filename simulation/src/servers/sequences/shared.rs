@@ -40,14 +40,17 @@ impl World {
         });
         self.submit(Side::Source, "alerts dismiss; rbd rm", dismissal)
             .ok()?;
-        let held = self
+        let orphan_holdings = self
             .source
             .site
             .ceph
             .store
             .holdings()
             .filter(|(id, _)| orphans.contains(id));
-        self.give_up(&Vec::from_iter(held.map(|(_, write)| write)), None);
+        self.give_up(
+            &Vec::from_iter(orphan_holdings.map(|(_, write)| write)),
+            None,
+        );
         for id in orphans {
             self.source.site.ceph.remove(id);
         }

@@ -159,20 +159,20 @@ impl FromStr for Step {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Self, String> {
-        let wrong =
+        let syntax_error =
             || format!("'{line}' is not a step; write kind, seed and pause, such as 'stop 7 rest'");
         let [name, seed, pause] = Vec::from_iter(line.split_whitespace())
             .try_into()
-            .map_err(|_| wrong())?;
+            .map_err(|_| syntax_error())?;
         let (kind, ..) =
             kind_named(name).ok_or_else(|| format!("'{name}' is not a kind of step"))?;
         let pause = (pause != "rest")
             .then(|| pause.parse())
             .transpose()
-            .map_err(|_| wrong())?;
+            .map_err(|_| syntax_error())?;
         Ok(Self {
             kind,
-            seed: seed.parse().map_err(|_| wrong())?,
+            seed: seed.parse().map_err(|_| syntax_error())?,
             pause,
         })
     }
@@ -222,7 +222,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
         .flat_map(|(table, _)| table);
     let kinds =
         Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance_per_mille(650)));
-    let urn = Vec::from_iter(
+    let weighted_kinds = Vec::from_iter(
         kinds
             .iter()
             .flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)),
@@ -279,10 +279,12 @@ pub fn draw(seed: u64) -> Vec<Step> {
             },
         );
     }
-    let hurry = prng.below(600);
+    let short_pause_per_mille = prng.below(600);
     for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
-        let pause = prng.chance_per_mille(hurry).then(|| prng.below(24));
-        steps.extend(prng.pick(&urn).map(|kind| Step {
+        let pause = prng
+            .chance_per_mille(short_pause_per_mille)
+            .then(|| prng.below(24));
+        steps.extend(prng.pick(&weighted_kinds).map(|kind| Step {
             kind,
             seed: prng.next(),
             pause,
@@ -330,7 +332,7 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
         .chain(PORT_KINDS)
         .chain(fencing)
         .map(|(kind, ..)| {
-            let before: &[&str] = match *kind {
+            let preparation: &[&str] = match *kind {
                 "move_live" => &["create_machine"],
                 "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
                 "import" => &["export"],
@@ -356,7 +358,7 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
             let names = first
                 .into_iter()
                 .chain(SET_UP)
-                .chain(before.iter().copied())
+                .chain(preparation.iter().copied())
                 .chain([*kind; 8]);
             names
                 .zip(1..)
@@ -379,13 +381,13 @@ impl Choice {
     /// Chooses by name, so that the choice stays the same when shrinking removes other candidates.
     pub(super) fn among<T, K: Hash>(
         &mut self,
-        all: impl IntoIterator<Item = T>,
+        candidates: impl IntoIterator<Item = T>,
         key: impl Fn(&T) -> K,
     ) -> Option<T> {
         self.salt += 1;
-        all.into_iter().min_by_key(|one| {
+        candidates.into_iter().min_by_key(|candidate| {
             let mut hasher = DefaultHasher::new();
-            (self.salt, key(one)).hash(&mut hasher);
+            (self.salt, key(candidate)).hash(&mut hasher);
             hasher.finish()
         })
     }

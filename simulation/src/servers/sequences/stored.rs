@@ -76,7 +76,7 @@ impl FromStr for Stored {
             } else {
                 steps.push(
                     line.parse()
-                        .map_err(|why| format!("line {number}: {why}"))?,
+                        .map_err(|error| format!("line {number}: {error}"))?,
                 );
                 actions.push(Vec::new());
             }

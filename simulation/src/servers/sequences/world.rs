@@ -210,7 +210,7 @@ impl World {
         let refusal = result
             .as_ref()
             .err()
-            .map(|why| format!(" (refused: {why})"))
+            .map(|reason| format!(" (refused: {reason})"))
             .unwrap_or_default();
         self.note(&format!("{}{line}{refusal}", side.prefix()));
         result

@@ -34,7 +34,7 @@ impl Writes {
 
     /// Adds a write to a volume that holds `last`, and returns its id.
     pub(super) fn add(&mut self, last: Write, writer: ServerKey, name: &str) -> Write {
-        let last_branch = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
+        let last_branch = Self::place_of(last).and_then(|index| self.branches.get_mut(index));
         if let Some(branch) =
             last_branch.filter(|branch| branch.newest == last && branch.writer == writer)
         {

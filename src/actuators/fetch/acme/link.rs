@@ -49,12 +49,12 @@ impl Link {
 
     /// Gets a JSON document that needs no account.
     pub(super) async fn get(&self, url: &str) -> anyhow::Result<Value> {
-        let asked = timeout(
+        let response = timeout(
             ANSWER_TIME,
             self.fetch(Request::get(url).body(Full::default())?),
         )
         .await;
-        let (parts, body) = asked.map_err(|_| Reason::Late(ANSWER_TIME))??;
+        let (parts, body) = response.map_err(|_| Reason::Late(ANSWER_TIME))??;
         ensure!(
             parts.status.is_success(),
             "the server says {}",

@@ -27,7 +27,7 @@ pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
         found.key_identifier.as_ref()
     })?;
     let [authority_key_identifier, serial] =
-        [issuer.0, parsed.raw_serial()].map(|raw_serial| URL_SAFE_NO_PAD.encode(raw_serial).into());
+        [issuer.0, parsed.raw_serial()].map(|bytes| URL_SAFE_NO_PAD.encode(bytes).into());
     Some(CertificateIdentifier {
         authority_key_identifier,
         serial,

@@ -38,8 +38,8 @@ impl Kernel {
         let (ended, new): (Vec<Edit>, Vec<Edit>) = exceptions
             .into_iter()
             .partition(|edit| edit.want == Want::Gone);
-        let first = self.settle(&new, now)?;
-        exposed.extend(without_exception(&first.full));
+        let exception_tally = self.settle(&new, now)?;
+        exposed.extend(without_exception(&exception_tally.full));
         rest.retain(|edit| {
             edit.set.list != List::AroundPhones
                 || edit.want == Want::Gone
@@ -48,7 +48,7 @@ impl Kernel {
         for source in exposed {
             let set = SetId::new(List::AroundPhones, Family::of(source));
             let lowest = Single::new(source, 0);
-            let held = self.mirror.between(
+            let installed = self.mirror.between(
                 set,
                 lowest,
                 Single {
@@ -56,7 +56,7 @@ impl Kernel {
                     ..lowest
                 },
             );
-            rest.extend(held.map(|single| Edit {
+            rest.extend(installed.map(|single| Edit {
                 set,
                 range: single.into(),
                 want: Want::Gone,
@@ -64,9 +64,9 @@ impl Kernel {
         }
         rest.extend(ended);
         let mut tally = self.settle(&rest, now)?;
-        tally.added = tally.added.saturating_add(first.added);
-        tally.renewed = tally.renewed.saturating_add(first.renewed);
-        tally.full.extend(first.full);
+        tally.added = tally.added.saturating_add(exception_tally.added);
+        tally.renewed = tally.renewed.saturating_add(exception_tally.renewed);
+        tally.full.extend(exception_tally.full);
         Ok(tally)
     }
 }

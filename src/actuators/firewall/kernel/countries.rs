@@ -39,12 +39,12 @@ impl Countries {
             range: *range,
             want,
         };
-        let gone = self
+        let removals = self
             .held
             .difference(&self.wanted)
             .map(|range| edit(range, Want::Gone));
         let fresh = self.wanted.difference(&self.held);
-        self.steps = gone
+        self.steps = removals
             .chain(fresh.map(|range| edit(range, Want::Added { timeout: None })))
             .collect();
     }
@@ -79,19 +79,19 @@ impl Kernel {
 
     /// Reads the kernel's ranges back if they may have changed, and plans the remaining edits.
     pub(super) fn converge_countries(&mut self) -> Result<(), NetlinkError> {
-        let before = self.netlink.foreign_changes()?;
-        if self.countries.known_at == Some(before) {
+        let foreign_changes = self.netlink.foreign_changes()?;
+        if self.countries.known_at == Some(foreign_changes) {
             return Ok(());
         }
         let table_ref = inspect::table_ref(&self.layout);
-        let mut held = BTreeSet::new();
+        let mut installed = BTreeSet::new();
         for set in Family::ALL.map(|family| SetId::new(List::Countries, family)) {
             let ranges = inspect::ranges(&mut self.netlink, table_ref, set)?;
-            held.extend(ranges.into_iter().map(|range| (set, range)));
+            installed.extend(ranges.into_iter().map(|range| (set, range)));
         }
         // If another program changes rules meanwhile, the next convergence notices it.
-        self.countries.held = held;
-        self.countries.known_at = Some(before);
+        self.countries.held = installed;
+        self.countries.known_at = Some(foreign_changes);
         self.countries.plan();
         Ok(())
     }

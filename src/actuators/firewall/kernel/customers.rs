@@ -122,14 +122,14 @@ impl Kernel {
         let installed = self
             .installed_customers()
             .map_err(FirewallError::netlink("read the rules of partitions"))?;
-        let is_there = |country| {
+        let has_sets = |country| {
             sets_of(country)
                 .iter()
                 .all(|set| installed.sets.contains(set.name()))
         };
         self.customers
             .loaded
-            .retain(|country, _| is_there(*country));
+            .retain(|country, _| has_sets(*country));
         let is_loaded = |country| self.customers.left(country) == Some(0);
         let chains = customer_script::chains(
             &self.customers.rules,
@@ -178,7 +178,7 @@ impl Kernel {
             range: Range::spanning(*first, *last),
             want: Want::Added { timeout: None },
         }));
-        let left =
+        let remaining =
             unloaded.map(|(_, rest, _)| rest.len()).sum::<usize>() + rest.len() - edits.len();
         match transaction::settle(&mut self.netlink, inspect::table_ref(&self.layout), &edits) {
             Ok(_) => *count += edits.len(),
@@ -189,10 +189,10 @@ impl Kernel {
             }
             Err(error) => return Err(FirewallError::Transaction(error)),
         }
-        if left == 0 {
+        if remaining == 0 {
             self.converge_customers()?;
         }
-        Ok(left)
+        Ok(remaining)
     }
 
     fn installed_customers(&mut self) -> Result<Installed, NetlinkError> {
@@ -228,7 +228,7 @@ impl Kernel {
     /// Builds one transaction that adds and rewrites chains, and empties the unwanted ones.
     fn changes_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
         let mut script = Script::new();
-        let at = self.table_text();
+        let table = self.table_text();
         let WantedCustomerRules {
             countries, loaded, ..
         } = &self.customers;
@@ -239,7 +239,7 @@ impl Kernel {
             .flat_map(sets_of)
         {
             match installed.sets.contains(set.name()) {
-                true => script.line(format_args!("flush set {at} {}", set.name())),
+                true => script.line(format_args!("flush set {table} {}", set.name())),
                 false => script.set(&self.layout, set),
             }
         }
@@ -247,9 +247,9 @@ impl Kernel {
             .iter()
             .map(|(name, rules)| (name, rules, customer_script::hash(rules)));
         let changed = Vec::from_iter(hashed.filter(|(name, rules, hash)| {
-            let held = installed.chains.get(*name);
-            !held.is_some_and(|held| {
-                held.len() == rules.len() && held.first().is_none_or(|first| first == hash)
+            let comments = installed.chains.get(*name);
+            !comments.is_some_and(|comments| {
+                comments.len() == rules.len() && comments.first().is_none_or(|first| first == hash)
             })
         }));
         let surplus = installed
@@ -266,16 +266,16 @@ impl Kernel {
             } else {
                 "add"
             };
-            script.line(format_args!("{verb} chain {at} {name}"));
+            script.line(format_args!("{verb} chain {table} {name}"));
         }
         for (name, rules, hash) in &changed {
-            for (table_ref, rule) in rules.iter().enumerate() {
-                let comment = if table_ref == 0 {
+            for (index, rule) in rules.iter().enumerate() {
+                let comment = if index == 0 {
                     format!(" comment \"{hash}\"")
                 } else {
                     String::new()
                 };
-                script.line(format_args!("add rule {at} {name} {rule}{comment}"));
+                script.line(format_args!("add rule {table} {name} {rule}{comment}"));
             }
         }
         script
@@ -283,13 +283,13 @@ impl Kernel {
 
     fn removals_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
         let mut script = Script::new();
-        let at = self.table_text();
+        let table = self.table_text();
         for name in installed
             .chains
             .keys()
             .filter(|name| !chains.contains_key(*name))
         {
-            script.line(format_args!("delete chain {at} {name}"));
+            script.line(format_args!("delete chain {table} {name}"));
         }
         let wanted = self
             .customers
@@ -304,7 +304,7 @@ impl Kernel {
             .iter()
             .filter(|name| !wanted.contains(name.as_str()))
         {
-            script.line(format_args!("delete set {at} {name}"));
+            script.line(format_args!("delete set {table} {name}"));
         }
         script
     }

@@ -103,14 +103,14 @@ impl Kernel {
 
     /// Copies the networks of the lists to the fast path.
     fn fast_path_follows_networks(&mut self) {
-        let of_both = |ranges: &dyn Fn(Family) -> Ranges| -> BTreeSet<IpNet> {
+        let of_both_families = |ranges: &dyn Fn(Family) -> Ranges| -> BTreeSet<IpNet> {
             Family::ALL
                 .into_iter()
                 .flat_map(|family| networks(&ranges(family), family))
                 .collect()
         };
-        let allowed = of_both(&|family| self.passing.family(family).clone());
-        let denied = of_both(&|family| self.lists.denied_nets(family));
+        let allowed = of_both_families(&|family| self.passing.family(family).clone());
+        let denied = of_both_families(&|family| self.lists.denied_nets(family));
         self.fast_path.set_networks(Networks::Allowed, allowed);
         self.fast_path.set_networks(Networks::Denied, denied);
     }

@@ -93,7 +93,7 @@ impl Kernel {
             return Ok(false);
         };
         let table_ref = inspect::table_ref(&self.layout);
-        let loading = FirewallError::netlink("empty the sets of feeds");
+        let flush_error = FirewallError::netlink("empty the sets of feeds");
         let mut load = match self.feeds.load.take() {
             Some(load) => load,
             None => {
@@ -107,7 +107,7 @@ impl Kernel {
                 if self
                     .netlink
                     .transact(table_ref, &steps.collect::<Vec<_>>())
-                    .map_err(loading)?
+                    .map_err(flush_error)?
                     != Reply::Committed
                 {
                     return Ok(false); // The table is gone; the next convergence rebuilds it.
@@ -138,8 +138,8 @@ impl Kernel {
                 return Ok(!steps.is_empty());
             }
             Ok(Reply::Refused(reasons)) => {
-                let number = reasons.first().map_or(0, |(_, number)| *number);
-                refused(std::io::Error::from_raw_os_error(number))
+                let errno = reasons.first().map_or(0, |(_, errno)| *errno);
+                refused(std::io::Error::from_raw_os_error(errno))
             }
             Ok(Reply::Overflow) => TransactionError::Unsettled,
             Err(error) => error.into(),
@@ -152,8 +152,8 @@ impl FeedLoad {
     /// The next chunk of differences: the removals and the additions of each family.
     fn next_chunk(&mut self) -> Vec<(SetId, Step, Vec<u128>)> {
         let v4 = compare(&self.from.v4, &self.to.v4, &mut self.v4, CHUNK);
-        let left = CHUNK.saturating_sub(v4.gone.len() + v4.new.len());
-        let v6 = compare(&self.from.v6, &self.to.v6, &mut self.v6, left);
+        let remaining = CHUNK.saturating_sub(v4.gone.len() + v4.new.len());
+        let v6 = compare(&self.from.v6, &self.to.v6, &mut self.v6, remaining);
         let of_both = [(Family::V4, v4), (Family::V6, v6)].into_iter();
         let steps = of_both.flat_map(|(family, Difference { gone, new })| {
             let set = SetId::new(List::Feeds, family);
@@ -193,10 +193,10 @@ fn compare<N: Copy + Ord + Into<u128>>(
     from: &[N],
     to: &[N],
     compared: &mut Compared,
-    most: usize,
+    max_differences: usize,
 ) -> Difference {
     let mut difference = Difference::default();
-    while difference.gone.len() + difference.new.len() < most {
+    while difference.gone.len() + difference.new.len() < max_differences {
         let old = from.get(compared.from);
         let new = to.get(compared.to);
         match (old, new) {

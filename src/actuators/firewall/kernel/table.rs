@@ -19,10 +19,10 @@ impl Kernel {
     /// counters.
     pub(super) fn ensure(&mut self) -> Result<TableState, FirewallError> {
         for _ in 1..MAX_TRIES {
-            let before = self.coverage.clone();
+            let former_coverage = self.coverage.clone();
             match self.try_ensure() {
                 // A device may have vanished between listing and hooking it.
-                Err(FirewallError::Nft(_)) if before != self.coverage => {}
+                Err(FirewallError::Nft(_)) if former_coverage != self.coverage => {}
                 ensured => return ensured,
             }
         }
@@ -47,14 +47,15 @@ impl Kernel {
     /// Whether the table is what the layout asked for when the devices were last listed.
     pub(in super::super) fn is_intact(&mut self) -> Result<bool, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
-        let reading = FirewallError::netlink("read the firewall's table");
-        if inspect::owner(&mut self.netlink, inspect::table_ref(&self.layout)).map_err(reading)?
+        let read_error = FirewallError::netlink("read the firewall's table");
+        if inspect::owner(&mut self.netlink, inspect::table_ref(&self.layout))
+            .map_err(read_error)?
             != Owner::Ours
         {
             return Ok(false);
         }
         let installed = inspect::compare(&mut self.netlink, &self.layout, &self.coverage, &links);
-        Ok(installed.map_err(reading)? == Comparison::Intact)
+        Ok(installed.map_err(read_error)? == Comparison::Intact)
     }
 
     fn try_ensure(&mut self) -> Result<TableState, FirewallError> {
@@ -65,21 +66,21 @@ impl Kernel {
             family: table_ref.family.other(),
             table: table_ref.table,
         };
-        let reading = FirewallError::netlink("read the firewall's table");
-        let owner = inspect::owner(&mut self.netlink, table_ref).map_err(reading)?;
-        let former = inspect::owner(&mut self.netlink, other).map_err(reading)?;
+        let read_error = FirewallError::netlink("read the firewall's table");
+        let owner = inspect::owner(&mut self.netlink, table_ref).map_err(read_error)?;
+        let former = inspect::owner(&mut self.netlink, other).map_err(read_error)?;
         let installed = match owner {
             Owner::Foreign => return Err(FirewallError::not_ours(table_ref)),
             Owner::Nobody => None,
             Owner::Ours => Some(
                 inspect::compare(&mut self.netlink, &self.layout, &self.coverage, &links)
-                    .map_err(reading)?,
+                    .map_err(read_error)?,
             ),
         };
         if installed == Some(Comparison::Intact) && former != Owner::Ours {
             return Ok(TableState::Intact);
         }
-        let script = self.rebuild_script(installed, former).map_err(reading)?;
+        let script = self.rebuild_script(installed, former).map_err(read_error)?;
         let keeps_sets = installed == Some(Comparison::RulesDiffer) && former != Owner::Ours;
         if !keeps_sets {
             self.mirror.invalidate();
@@ -157,8 +158,8 @@ fn read_elements(
     if !set.is_mirrored() {
         return Ok(Vec::new()); // They are loaded again.
     }
-    let held = inspect::singles(netlink, from, set)?;
-    Ok(held
+    let installed = inspect::singles(netlink, from, set)?;
+    Ok(installed
         .into_iter()
         .filter(|(_, left)| left.is_none_or(|left| left >= SHORTEST))
         .map(|(single, timeout)| Element {

@@ -20,18 +20,19 @@ type ProbeSource = (IpAddr, u16);
 impl Kernel {
     /// Keeps the rules of those nearly always empty lists in which a former run has left elements.
     pub(super) fn recall(&mut self) -> Result<(), FirewallError> {
-        let reading = FirewallError::netlink("read the firewall's addresses");
+        let read_error = FirewallError::netlink("read the firewall's addresses");
         let mut awake = BTreeSet::new();
         for set in SetId::ALL {
             let Some(list) = set.list.woken_with() else {
                 continue;
             };
-            let held = inspect::singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
-            if !held.map_err(reading)?.is_empty() {
+            let elements =
+                inspect::singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
+            if !elements.map_err(read_error)?.is_empty() {
                 awake.insert(list);
             }
         }
-        if self.has_customer_chains().map_err(reading)? {
+        if self.has_customer_chains().map_err(read_error)? {
             awake.insert(List::PartlyBlocked);
         }
         self.layout = self.layout.clone().with_awake(awake);

@@ -30,19 +30,19 @@ impl Kernel {
             parse::chain(table_ref.table, chain)
         });
         let chains = chains.map_err(FirewallError::netlink("read the firewall's table"))?;
-        let held = chains
+        let hooked_devices = chains
             .into_iter()
             .find(|chain| chain.name == TRANSLATED)
             .map(|chain| chain.devices);
         let bridges = self.translating_bridges(now);
         let wanted = || bridges.iter().map(DeviceName::get);
-        if held
+        if hooked_devices
             .as_ref()
             .is_none_or(|devices| !devices.iter().map(String::as_str).eq(wanted()))
         {
             self.translated.clear();
         }
-        if held.is_some() || !bridges.is_empty() {
+        if hooked_devices.is_some() || !bridges.is_empty() {
             self.write_translated(&bridges);
         }
         Ok(())

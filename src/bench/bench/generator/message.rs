@@ -30,14 +30,14 @@ const TOOLS: [&str; 8] = [
 
 /// The user agent of the client in this exchange.
 pub(super) fn agent(due: &Due) -> &'static str {
-    let of = |names: &'static [&'static str], number: u64| {
-        let place = usize::try_from(number).unwrap_or(0) % names.len();
-        names.get(place).copied().unwrap_or_default()
+    let pick = |names: &'static [&'static str], number: u64| {
+        let index = usize::try_from(number).unwrap_or(0) % names.len();
+        names.get(index).copied().unwrap_or_default()
     };
     if due.step.is_attack() {
-        of(&TOOLS, due.id)
+        pick(&TOOLS, due.id)
     } else {
-        of(&PHONES, due.id & 0xff_ffff)
+        pick(&PHONES, due.id & 0xff_ffff)
     }
 }
 
@@ -58,8 +58,8 @@ impl Writer {
     }
 
     /// A record of the capture: its header, the frame, the message.
-    pub(super) fn record(&mut self, due: &Due, place: u64, at: u64) -> io::Result<&[u8]> {
-        let fields = MessageFields::new(due, place, self.phones);
+    pub(super) fn record(&mut self, due: &Due, position: u64, at: u64) -> io::Result<&[u8]> {
+        let fields = MessageFields::new(due, position, self.phones);
         self.text.clear();
         fields.write(&mut self.text)?;
         self.record.clear();
@@ -70,7 +70,7 @@ impl Writer {
         let length = low_half(42 + self.text.len() as u64).to_le_bytes();
         self.record.extend_from_slice(&length);
         self.record.extend_from_slice(&length);
-        frame(&fields, place, &self.text, &mut self.record);
+        frame(&fields, position, &self.text, &mut self.record);
         Ok(&self.record)
     }
 }
@@ -93,7 +93,7 @@ struct MessageFields<'a> {
 }
 
 impl<'a> MessageFields<'a> {
-    fn new(due: &'a Due, place: u64, phones: u64) -> Self {
+    fn new(due: &'a Due, position: u64, phones: u64) -> Self {
         let is_attack = due.step.is_attack();
         let phone = due.id & 0xff_ffff;
         // The token is the same for the request and the answer of one transaction.
@@ -102,7 +102,7 @@ impl<'a> MessageFields<'a> {
         };
         let attempt = match (is_attack, due.step) {
             (false, _) => 0,
-            (true, Step::Guess | Step::Enumerate | Step::Scan) => place,
+            (true, Step::Guess | Step::Enumerate | Step::Scan) => position,
             (true, _) => due.after,
         };
         let user = if is_attack {
@@ -265,8 +265,8 @@ impl<'a> MessageFields<'a> {
             response,
             ..
         } = self;
-        let begins = !matches!(*method, "ACK" | "BYE");
-        if begins {
+        let has_contact = !matches!(*method, "ACK" | "BYE");
+        if has_contact {
             let expires = if *method == "REGISTER" {
                 ";expires=3600"
             } else {
@@ -296,7 +296,7 @@ impl<'a> MessageFields<'a> {
             )?;
         }
         write!(out, "User-Agent: {}\r\n", self.agent)?;
-        if begins {
+        if has_contact {
             let allowed =
                 "INVITE, ACK, CANCEL, OPTIONS, BYE, REFER, NOTIFY, SUBSCRIBE, INFO, MESSAGE";
             write!(out, "Allow: {allowed}\r\n")?;
@@ -375,7 +375,7 @@ fn method(step: Step) -> &'static str {
 }
 
 /// Wraps a message in Ethernet, IPv4 and UDP, with correct checksums.
-fn frame(fields: &MessageFields<'_>, place: u64, text: &[u8], out: &mut Vec<u8>) {
+fn frame(fields: &MessageFields<'_>, position: u64, text: &[u8], out: &mut Vec<u8>) {
     const ETHERNET_IPV4: [u8; 2] = [8, 0];
     let [_, second, third, fourth] = fields.due.client.to_be_bytes();
     let client_mac = [2, 0, second, third, fourth, 1];
@@ -392,7 +392,7 @@ fn frame(fields: &MessageFields<'_>, place: u64, text: &[u8], out: &mut Vec<u8>)
     };
     out.extend_from_slice(&ETHERNET_IPV4);
     let length = text.len() as u64;
-    let identification = low_quarter(place).to_be_bytes();
+    let identification = low_quarter(position).to_be_bytes();
     let mut ip = Vec::with_capacity(20);
     ip.extend_from_slice(&[0x45, 0]);
     ip.extend_from_slice(&low_quarter(28 + length).to_be_bytes());

@@ -242,20 +242,20 @@ impl Generator {
         if self.settings.messages <= self.made {
             return Ok(None);
         }
-        let place = self.made;
+        let position = self.made;
         let due = match self.queue.peek() {
-            Some(Reverse(first)) if first.at <= place => {
+            Some(Reverse(first)) if first.at <= position => {
                 self.queue.pop().map(|Reverse(first)| first.due)
             }
             Some(_) | None => None,
         };
-        let due = due.unwrap_or_else(|| self.conversation(place));
-        self.follow(&due, place);
+        let due = due.unwrap_or_else(|| self.conversation(position));
+        self.follow(&due, position);
         self.attack_packets += u64::from(due.step.is_attack());
-        self.note(&due, place);
-        let at = self.time(place);
+        self.note(&due, position);
+        let at = self.time(position);
         self.made += 1;
-        self.writer.record(&due, place, at).map(Some)
+        self.writer.record(&due, position, at).map(Some)
     }
 
     /// The true role of every attacker, and of every phone with a wrong password, by address.
@@ -264,8 +264,8 @@ impl Generator {
     }
 
     /// When a record was captured, in microseconds.
-    pub(crate) fn time(&self, place: u64) -> u64 {
-        BEGIN + place * 1_000_000 / self.settings.per_second
+    pub(crate) fn time(&self, position: u64) -> u64 {
+        BEGIN + position * 1_000_000 / self.settings.per_second
     }
 
     /// The number of packets in `micros` microseconds.
@@ -278,11 +278,11 @@ impl Generator {
     }
 
     fn phone_address(&self, phone: u64) -> u32 {
-        let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
+        let to_u32 = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
         if phone < self.settings.offices * OFFICE {
-            0x0A02_0000 + 1 + small(phone / OFFICE)
+            0x0A02_0000 + 1 + to_u32(phone / OFFICE)
         } else {
-            0x0A01_0000 + small(phone / 250) * 256 + 1 + small(phone % 250)
+            0x0A01_0000 + to_u32(phone / 250) * 256 + 1 + to_u32(phone % 250)
         }
     }
 
@@ -296,13 +296,13 @@ impl Generator {
     }
 
     /// Starts a conversation: an attack if attacks have less than their share.
-    fn conversation(&mut self, place: u64) -> Due {
-        let (id, client, step) = if self.attack_packets * 100 < self.settings.attack_percent * place
-        {
-            self.attack(place)
-        } else {
-            self.honest()
-        };
+    fn conversation(&mut self, position: u64) -> Due {
+        let (id, client, step) =
+            if self.attack_packets * 100 < self.settings.attack_percent * position {
+                self.attack(position)
+            } else {
+                self.honest()
+            };
         Due {
             step,
             variant: Variant::Usual,
@@ -313,7 +313,7 @@ impl Generator {
         }
     }
 
-    fn attack(&mut self, place: u64) -> (u64, u32, Step) {
+    fn attack(&mut self, position: u64) -> (u64, u32, Step) {
         let is_nine = self.random.below(400) == 0;
         if is_nine
             && let Some((number, left)) = (NINES..)
@@ -330,7 +330,7 @@ impl Generator {
             attackers,
             ..
         } = self.settings;
-        let active = (1 + place * attackers * 10 / (messages * 8)).min(attackers);
+        let active = (1 + position * attackers * 10 / (messages * 8)).min(attackers);
         let id = loop {
             self.turn += 1;
             let id = self.turn.wrapping_mul(7) % active;
@@ -362,19 +362,19 @@ impl Generator {
     }
 
     /// Queues the messages that follow this one.
-    fn follow(&mut self, due: &Due, place: u64) {
+    fn follow(&mut self, due: &Due, position: u64) {
         let next = |step, cseq| Due {
             step,
             cseq,
-            after: place,
+            after: position,
             variant: Variant::Usual,
             ..*due
         };
         match due.step {
-            Step::Register => self.answer(place, next(Step::RegisterChallenge, 1)),
-            Step::RegisterChallenge => self.ask(place, next(Step::RegisterAgain, 2)),
+            Step::Register => self.answer(position, next(Step::RegisterChallenge, 1)),
+            Step::RegisterChallenge => self.ask(position, next(Step::RegisterAgain, 2)),
             Step::RegisterAgain => {
-                let at = self.server(place);
+                let at = self.server(position);
                 let is_stale = self.random.below(20) == 0;
                 let step = match (due.variant, is_stale) {
                     (Variant::WrongPassword, _) => Step::RegisterRefused,
@@ -386,45 +386,45 @@ impl Generator {
                     Due {
                         step,
                         cseq: 2,
-                        after: place,
+                        after: position,
                         ..*due
                     },
                 );
             }
-            Step::RegisterStale => self.ask(place, next(Step::RegisterThird, 3)),
-            Step::RegisterThird => self.answer(place, next(Step::RegisterOk, 3)),
+            Step::RegisterStale => self.ask(position, next(Step::RegisterThird, 3)),
+            Step::RegisterThird => self.answer(position, next(Step::RegisterOk, 3)),
             Step::RegisterRefused => {
                 let again = Due {
                     step: Step::RegisterAgain,
                     cseq: due.cseq + 1,
-                    after: place,
+                    after: position,
                     ..*due
                 };
-                self.push(place + self.packets_in(30_000_000), again);
+                self.push(position + self.packets_in(30_000_000), again);
             }
-            Step::Options => self.answer(place, next(Step::OptionsOk, 1)),
-            Step::Invite => self.answer(place, next(Step::InviteChallenge, 1)),
+            Step::Options => self.answer(position, next(Step::OptionsOk, 1)),
+            Step::Invite => self.answer(position, next(Step::InviteChallenge, 1)),
             Step::InviteChallenge => {
-                let at = self.client(place);
+                let at = self.client(position);
                 self.push(at, next(Step::AckChallenge, 1));
                 self.push(at + 1, next(Step::InviteAgain, 2));
             }
-            Step::InviteAgain => self.ring(due, place),
-            Step::InviteOk => self.talk(due, place),
-            Step::Bye => self.answer(place, next(Step::ByeOk, 3)),
+            Step::InviteAgain => self.ring(due, position),
+            Step::InviteOk => self.talk(due, position),
+            Step::Bye => self.answer(position, next(Step::ByeOk, 3)),
             Step::Guess => {
-                self.answer(place, next(Step::GuessRefused, due.cseq));
+                self.answer(position, next(Step::GuessRefused, due.cseq));
                 if due.variant == Variant::Slow {
                     let again = Due {
                         cseq: due.cseq + 1,
                         after: 0,
                         ..*due
                     };
-                    self.push(place + self.packets_in(7_000_000), again);
+                    self.push(position + self.packets_in(7_000_000), again);
                 }
             }
             Step::Enumerate => {
-                let at = self.server(place);
+                let at = self.server(position);
                 let variant = if self.random.below(20) == 0 {
                     Variant::Exists
                 } else {
@@ -438,7 +438,7 @@ impl Generator {
                     },
                 );
             }
-            Step::Scan => self.answer(place, next(Step::ScanOk, 1)),
+            Step::Scan => self.answer(position, next(Step::ScanOk, 1)),
             Step::RegisterOk
             | Step::OptionsOk
             | Step::AckChallenge
@@ -453,77 +453,82 @@ impl Generator {
     }
 
     /// The callee rings at once and picks up seconds later.
-    fn ring(&mut self, due: &Due, place: u64) {
+    fn ring(&mut self, due: &Due, position: u64) {
         let next = |step| Due {
             step,
             cseq: 2,
-            after: place,
+            after: position,
             variant: Variant::Usual,
             ..*due
         };
-        let at = self.server(place);
+        let at = self.server(position);
         self.push(at, next(Step::Trying));
         self.push(at + self.packets_in(60_000), next(Step::Ringing));
-        let rings = 2_000_000 + self.random.below(3_000_000);
-        self.push(at + self.packets_in(rings), next(Step::InviteOk));
+        let ring_micros = 2_000_000 + self.random.below(3_000_000);
+        self.push(at + self.packets_in(ring_micros), next(Step::InviteOk));
     }
 
     /// The caller confirms, and hangs up within a minute or so.
-    fn talk(&mut self, due: &Due, place: u64) {
+    fn talk(&mut self, due: &Due, position: u64) {
         let next = |step, cseq| Due {
             step,
             cseq,
-            after: place,
+            after: position,
             variant: Variant::Usual,
             ..*due
         };
-        let at = self.client(place);
+        let at = self.client(position);
         self.push(at, next(Step::AckOk, 2));
-        let talks = 5_000_000 + self.random.below(60_000_000);
-        self.push(at + self.packets_in(talks), next(Step::Bye, 3));
+        let talk_micros = 5_000_000 + self.random.below(60_000_000);
+        self.push(at + self.packets_in(talk_micros), next(Step::Bye, 3));
     }
 
-    fn answer(&mut self, place: u64, due: Due) {
-        let at = self.server(place);
+    fn answer(&mut self, position: u64, due: Due) {
+        let at = self.server(position);
         self.push(at, due);
     }
 
-    fn ask(&mut self, place: u64, due: Due) {
-        let at = self.client(place);
+    fn ask(&mut self, position: u64, due: Due) {
+        let at = self.client(position);
         self.push(at, due);
     }
 
     /// When the server answers: 0.2 to 3 ms later.
-    fn server(&mut self, place: u64) -> u64 {
+    fn server(&mut self, position: u64) -> u64 {
         let micros = 200 + self.random.below(2_800);
-        place + 1 + self.packets_in(micros)
+        position + 1 + self.packets_in(micros)
     }
 
     /// When a client continues: 5 to 40 ms later.
-    fn client(&mut self, place: u64) -> u64 {
+    fn client(&mut self, position: u64) -> u64 {
         let micros = 5_000 + self.random.below(35_000);
-        place + 1 + self.packets_in(micros)
+        position + 1 + self.packets_in(micros)
     }
 
     /// Records the true role of a message's source, and counts its bad registrations.
-    fn note(&mut self, due: &Due, place: u64) {
-        let now = self.time(place);
+    fn note(&mut self, due: &Due, position: u64) {
+        let now = self.time(position);
         let Settings {
             threshold,
             window_seconds,
             ..
         } = self.settings;
-        let mark = |source: &mut Source, asked| {
-            source.mark((asked, place), now, threshold, window_seconds * 1_000_000);
+        let mark = |source: &mut Source, request_position| {
+            source.mark(
+                (request_position, position),
+                now,
+                threshold,
+                window_seconds * 1_000_000,
+            );
         };
         if due.step.is_request() {
             if due.step.is_attack() || due.variant == Variant::WrongPassword {
                 let source = self
                     .truth
                     .entry(due.client)
-                    .or_insert_with(|| Source::new(due, place));
+                    .or_insert_with(|| Source::new(due, position));
                 if due.step == Step::Scan {
-                    mark(source, place);
+                    mark(source, position);
                 }
             }
             return;

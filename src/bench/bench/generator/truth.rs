@@ -81,7 +81,7 @@ impl Source {
     }
 
     /// Counts a bad registration.
-    pub(super) fn mark(&mut self, places: Places, now: u64, threshold: usize, window: u64) {
+    pub(super) fn mark(&mut self, positions: Places, now: u64, threshold: usize, window: u64) {
         self.bad += 1;
         self.window.push_back(now);
         while self
@@ -92,7 +92,7 @@ impl Source {
             self.window.pop_front();
         }
         if self.crossing.is_none() && threshold <= self.window.len() {
-            self.crossing = Some(places);
+            self.crossing = Some(positions);
         }
         if 4 * threshold < self.window.len() {
             self.window.pop_front();
@@ -120,9 +120,13 @@ impl Generator {
             let at = self.time(*first);
             write!(out, "{address}\t{kind}\t{agent}\t{bad}\t{first}\t{at}\t")?;
             match crossing {
-                Some((asked, answered)) => {
-                    let times = (self.time(*asked), self.time(*answered));
-                    writeln!(out, "{asked}\t{}\t{answered}\t{}", times.0, times.1)?;
+                Some((request_position, response_position)) => {
+                    let times = (self.time(*request_position), self.time(*response_position));
+                    writeln!(
+                        out,
+                        "{request_position}\t{}\t{response_position}\t{}",
+                        times.0, times.1
+                    )?;
                 }
                 None => writeln!(out, "-\t-\t-\t-")?,
             }

@@ -130,9 +130,9 @@ impl Facts {
                     .extend(address.parse().map(|address| (nic.to_owned(), address)));
             }
             ["route", ref route @ ..] if self.default_route.is_none() => {
-                let after = |key| route.iter().skip_while(|word| **word != key).nth(1);
-                let gateway = after("via").and_then(|address| address.parse().ok());
-                self.default_route = after("dev").map(|nic| ((*nic).to_owned(), gateway));
+                let word_after = |key| route.iter().skip_while(|word| **word != key).nth(1);
+                let gateway = word_after("via").and_then(|address| address.parse().ok());
+                self.default_route = word_after("dev").map(|nic| ((*nic).to_owned(), gateway));
             }
             ["device", path] => _ = self.devices.insert(path.to_owned()),
             ["open", folder, target] => _ = self.read_open_file(folder, target),
@@ -177,7 +177,7 @@ impl Facts {
     pub(super) fn nic_with(&self, address: IpAddr) -> Option<&str> {
         self.addresses
             .iter()
-            .find(|(_, held)| *held == address)
+            .find(|(_, nic_address)| *nic_address == address)
             .map(|(nic, _)| nic.as_str())
     }
 

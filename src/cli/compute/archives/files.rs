@@ -89,7 +89,9 @@ impl Selection {
             match mount.handling() {
                 _ if is_hidden || selection.is_excluded(folder) => {}
                 MountHandling::Copied => _ = selection.mounts.insert(folder.clone(), mount.clone()),
-                MountHandling::Named(why) => _ = selection.named_mounts.insert(folder.clone(), why),
+                MountHandling::Named(reason) => {
+                    _ = selection.named_mounts.insert(folder.clone(), reason)
+                }
                 MountHandling::Kernel => {}
             }
         }
@@ -138,7 +140,7 @@ impl Selection {
         let Some((_, rest)) = error.split_once("'.") else {
             return false;
         };
-        let Some((path, why)) = rest
+        let Some((path, reason)) = rest
             .split_once("' is part")
             .or_else(|| rest.rsplit_once("': "))
         else {
@@ -147,7 +149,7 @@ impl Selection {
         if self.is_excluded(path) || self.named_mounts.contains_key(path) {
             return true;
         }
-        let is_denied = why == "Permission denied" || why.contains("same file system loop");
+        let is_denied = reason == "Permission denied" || reason.contains("same file system loop");
         if is_denied {
             denied.push(path.to_owned());
         }
@@ -182,15 +184,15 @@ impl Files {
         selection: &Selection,
         denied: Vec<String>,
     ) -> Result<Self, String> {
-        let start = |record: &[u8]| format!("{:.80}", String::from_utf8_lossy(record));
+        let excerpt = |record: &[u8]| format!("{:.80}", String::from_utf8_lossy(record));
         let end = bytes
             .iter()
             .rposition(|byte| *byte == 0)
-            .ok_or_else(|| start(bytes))?;
+            .ok_or_else(|| excerpt(bytes))?;
         let (list, state) = bytes.split_at(end);
         let mut records = list
             .strip_suffix(b"\0")
-            .ok_or_else(|| start(list))?
+            .ok_or_else(|| excerpt(list))?
             .split(|byte| *byte == 0);
         let mut plain_list = [records.next().unwrap_or_default(), b"\0"].concat();
         let state = Facts::parse(String::from_utf8_lossy(state).trim_start_matches('\0')).state;
@@ -212,7 +214,7 @@ impl Files {
             } else {
                 let entry = files
                     .count(record, &mut open_folders, selection)
-                    .ok_or_else(|| start(record))?;
+                    .ok_or_else(|| excerpt(record))?;
                 plain_list.extend_from_slice(entry);
                 plain_list.push(0);
             }
@@ -234,7 +236,7 @@ impl Files {
         let device = number()?;
         let inode = number()?;
         let blocks = number()?;
-        let names = number()?;
+        let link_count = number()?;
         let entry = fields.next()?;
         let path = entry
             .splitn(8, |byte| *byte == b' ')
@@ -247,7 +249,7 @@ impl Files {
             open_folders.pop();
         }
         let parent = open_folders.last();
-        if names > 1 && !entry.starts_with(b"d ") {
+        if link_count > 1 && !entry.starts_with(b"d ") {
             self.hard_links
                 .entry((device, inode))
                 .or_default()
@@ -258,7 +260,7 @@ impl Files {
             part.files += 1;
             part.bytes = part
                 .bytes
-                .saturating_add(blocks.saturating_mul(BLOCK_BYTES) / names.max(1));
+                .saturating_add(blocks.saturating_mul(BLOCK_BYTES) / link_count.max(1));
         } else if entry.starts_with(b"d ") {
             let folder = String::from_utf8_lossy(if path.is_empty() { b"/" } else { path });
             let is_empty =
@@ -281,11 +283,11 @@ impl Files {
 
     /// Gives the entries the owners that their copies have, so that they do not look changed.
     fn map_owners(&mut self) {
-        let inside = |id| if id < IDS { id } else { NOBODY };
+        let container_id = |id| if id < IDS { id } else { NOBODY };
         for (path, listed) in &mut self.listing.files {
             let (user, group) = listed.owner;
             if user.max(group) >= IDS {
-                listed.owner = (inside(user), inside(group));
+                listed.owner = (container_id(user), container_id(group));
                 listed.mode &= !if listed.kind == 'd' {
                     SET_USER_ID
                 } else {
@@ -328,16 +330,16 @@ impl Files {
             (now, _) => now.is_none(),
         };
         let mut lost_mounts = BTreeSet::new();
-        let mut kept = Vec::from_iter(
+        let mut untouched_paths = Vec::from_iter(
             selection
                 .excluded
                 .iter()
                 .chain(&self.unreadable)
                 .map(String::as_str),
         );
-        kept.extend([RECORD_FILE, INTERFACES_FILE, SET_ASIDE]);
+        untouched_paths.extend([RECORD_FILE, INTERFACES_FILE, SET_ASIDE]);
         let has_copies = |folder: &&str| below(&copy, relative(folder)).next().is_some();
-        kept.extend(
+        untouched_paths.extend(
             selection
                 .named_mounts
                 .keys()
@@ -356,14 +358,14 @@ impl Files {
                 .get(folder)
                 .is_some_and(Mount::is_in_memory);
             if has_copies(&folder.as_str()) && !selection.is_excluded(folder) {
-                kept.push(folder);
+                untouched_paths.push(folder);
                 if !is_in_memory {
                     lost_mounts.insert(folder.clone());
                 }
             }
         }
         let mut listing = self.listing.clone();
-        for path in kept {
+        for path in untouched_paths {
             set_apart(relative(path), &mut listing, &mut copy);
         }
         let mut pass = listing.pass_to(&copy);
@@ -410,8 +412,8 @@ fn set_apart(path: &[u8], listing: &mut Listing, copy: &mut Listing) {
     }
     for list in [listing, copy] {
         let inner = Vec::from_iter(below(list, path).map(|(inner, _)| inner.clone()));
-        for gone in inner.iter().map(Vec::as_slice).chain([path]) {
-            list.files.remove(gone);
+        for removed_path in inner.iter().map(Vec::as_slice).chain([path]) {
+            list.files.remove(removed_path);
         }
     }
 }

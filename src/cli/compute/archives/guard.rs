@@ -98,7 +98,7 @@ fn guard_script(facts: &Facts, server: &Server, waves: &[Vec<String>]) -> String
     let mut other_nics = Vec::from_iter(
         placement::addresses_of(server)
             .into_iter()
-            .filter_map(|held| facts.nic_with(held)),
+            .filter_map(|server_address| facts.nic_with(server_address)),
     );
     other_nics.retain(|other| *other != nic);
     other_nics.dedup();
@@ -145,11 +145,11 @@ impl Guard {
             .take()
             .zip(ssh.stdout.take())
             .ok_or(io::ErrorKind::NotConnected)?;
-        let first = GuardStatus {
+        let initial_status = GuardStatus {
             state: "stopping".to_owned(),
             at: Instant::now(),
         };
-        let status = Arc::new((Mutex::new(first), Condvar::new()));
+        let status = Arc::new((Mutex::new(initial_status), Condvar::new()));
         let (commands, queue) = mpsc::channel();
         let shared = Arc::clone(&status);
         thread::spawn(move || {

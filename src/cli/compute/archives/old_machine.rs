@@ -80,14 +80,14 @@ impl Read for Output {
 
 impl OldMachine {
     /// The value parser for clap.
-    pub(super) fn parse(typed: &str) -> Result<Self, String> {
-        if typed.is_empty() || typed.starts_with('-') || typed.contains(char::is_whitespace) {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        if text.is_empty() || text.starts_with('-') || text.contains(char::is_whitespace) {
             return Err(
                 "name the machine as for ssh, such as root@192.0.2.25 or ssh://root@old:2222"
                     .to_owned(),
             );
         }
-        Ok(Self(typed.to_owned()))
+        Ok(Self(text.to_owned()))
     }
 
     pub(super) fn name(&self) -> String {
@@ -124,9 +124,9 @@ impl OldMachine {
             .take()
             .zip(child.stdout.take())
             .zip(child.stderr.take());
-        let ((mut feed, pipe), mut errors) = pipes.ok_or(io::ErrorKind::NotConnected)?;
-        thread::spawn(move || drop(feed.write_all(&input)));
-        let (sender, said) = mpsc::channel();
+        let ((mut stdin, pipe), mut errors) = pipes.ok_or(io::ErrorKind::NotConnected)?;
+        thread::spawn(move || drop(stdin.write_all(&input)));
+        let (sender, errors_receiver) = mpsc::channel();
         thread::spawn(move || {
             let mut bytes = Vec::new();
             drop(errors.by_ref().take(MAX_TEXT_BYTES).read_to_end(&mut bytes));
@@ -139,7 +139,7 @@ impl OldMachine {
         }
         let code = child.wait()?.code();
         result?;
-        let errors = said
+        let errors = errors_receiver
             .recv_timeout(ERRORS_WAIT)
             .map_err(|_| io::Error::other("ssh does not end"))?;
         Ok(ScriptExit { code, errors })
@@ -169,8 +169,8 @@ impl OldMachine {
         {
             let ports = Vec::from_iter(ports.iter().map(u16::to_string)).join(" ");
             let variables = [("address", address.to_string()), ("ports", ports)];
-            let said = ask(&script::with_variables(&variables, &[script::SIP_PORTS]))?;
-            answering.extend(said.lines().filter_map(|line| line.parse::<u16>().ok()));
+            let output = ask(&script::with_variables(&variables, &[script::SIP_PORTS]))?;
+            answering.extend(output.lines().filter_map(|line| line.parse::<u16>().ok()));
         }
         facts.sip = Sip::of(&facts.state, &answering);
         Ok(facts)
@@ -279,7 +279,7 @@ impl ScriptExit {
         let mut faults = Vec::from_iter(self.errors.lines().filter(is_of_tool));
         let is_done = self.code == Some(0) || (self.code == Some(1) && !faults.is_empty());
         faults.retain(|line| {
-            !HARMLESS.iter().any(|words| line.contains(words)) && !is_explained(line)
+            !HARMLESS.iter().any(|message| line.contains(message)) && !is_explained(line)
         });
         if faults.is_empty() && is_done {
             return Ok(());
@@ -291,11 +291,11 @@ impl ScriptExit {
                 .rfind(|line| !line.trim().is_empty() && !is_of_tool(line));
             faults.push(last.unwrap_or("the connection was cut"));
         }
-        let shown = faults
+        let shown_faults = faults
             .iter()
             .take(MAX_FAULTS)
             .map(|line| plain(&format!("{:.300}", line.trim())));
-        Err(io::Error::other(Vec::from_iter(shown).join("; ")))
+        Err(io::Error::other(Vec::from_iter(shown_faults).join("; ")))
     }
 }
 
@@ -312,11 +312,11 @@ mod tests {
             fault(255, changes).as_deref(),
             Some("the connection was cut")
         );
-        for (code, said) in [
+        for (code, errors) in [
             (0, "tar: ./a: Warning: Cannot open: Permission denied"),
             (1, "sudo: a password is required"),
         ] {
-            assert_eq!(fault(code, said).as_deref(), Some(said));
+            assert_eq!(fault(code, errors).as_deref(), Some(errors));
         }
         assert_eq!(
             fault(1, "find: a: I/O\nfind: b: I/O").as_deref(),

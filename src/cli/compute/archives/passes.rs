@@ -165,11 +165,11 @@ pub(super) fn first_over_ssh(
         facts, selection, ..
     } = &source;
     let former_address = placement::former_address(arguments, facts)?;
-    let typed_address: Option<IpAddr> = arguments
+    let chosen_address: Option<IpAddr> = arguments
         .address
         .as_ref()
-        .and_then(|typed| typed.parse().ok());
-    let address = typed_address.or(former_address);
+        .and_then(|text| text.parse().ok());
+    let address = chosen_address.or(former_address);
     let mut survey = source.begin_survey(arguments);
     survey.add_addresses(facts, address.as_slice());
     let mut pass = Pass::default();
@@ -314,8 +314,9 @@ fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
         return Ok(Record::default());
     }
     checked(answer)?;
-    Record::parse(&json)
-        .map_err(|why| anyhow!("read {RECORD_FILE} of {}: {}", plain(name), plain(&why)).into())
+    Record::parse(&json).map_err(|reason| {
+        anyhow!("read {RECORD_FILE} of {}: {}", plain(name), plain(&reason)).into()
+    })
 }
 
 /// Runs a later pass: prints the survey, and then copies the changes while the machine keeps

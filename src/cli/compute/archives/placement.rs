@@ -16,15 +16,15 @@ use crate::{Failure, Host, block_on, checked};
 
 /// The old machine's address, unless the user has chosen another one, or a network without it.
 pub(super) fn former_address(arguments: &Import, facts: &Facts) -> Result<Option<IpAddr>, Failure> {
-    let is_open = |former: &IpAddr| {
+    let is_not_overridden = |former: &IpAddr| {
         arguments
             .address
             .as_ref()
-            .is_none_or(|typed| typed.parse() == Ok(*former))
+            .is_none_or(|text| text.parse() == Ok(*former))
     };
     let Some(address) = facts
         .address
-        .filter(|former| !arguments.isolated && is_open(former))
+        .filter(|former| !arguments.isolated && is_not_overridden(former))
     else {
         return Ok(None);
     };
@@ -169,15 +169,15 @@ fn pool_refusal(hosts: &[HostStorage], arguments: &Import, bytes: u64) -> Option
             .as_ref()
             .is_none_or(|name| pool.name.eq_ignore_ascii_case(name))
     });
-    let Some(most) = pools
+    let Some(max_free_bytes) = pools
         .iter()
         .map(|pool| pool.free_bytes.unwrap_or(u64::MAX))
         .max()
     else {
         return Some("no such host has such a pool; `palisade storage list` shows them".to_owned());
     };
-    let [needed, free] = [bytes, most].map(format_bytes);
-    (most < bytes).then(|| {
+    let [needed, free] = [bytes, max_free_bytes].map(format_bytes);
+    (max_free_bytes < bytes).then(|| {
         format!(
             "its files need {needed}, and the pool has {free} free; grow the pool, or use --exclude"
         )
@@ -198,7 +198,8 @@ pub(super) fn read_server(host: &Host, name: &str) -> Result<Server, Failure> {
 
 /// A server's addresses, with the primary one first.
 pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
-    let all = server.nics.iter().flat_map(|nic| &nic.addresses);
-    all.filter_map(|held| held.address.split('/').next()?.parse().ok())
+    let addresses = server.nics.iter().flat_map(|nic| &nic.addresses);
+    addresses
+        .filter_map(|server_address| server_address.address.split('/').next()?.parse().ok())
         .collect()
 }

@@ -52,10 +52,9 @@ impl Record {
 }
 
 /// Normalises a path on the old machine. It is also a value parser for clap.
-pub(super) fn parse_path(typed: &str) -> Result<String, String> {
-    let parts = Vec::from_iter(typed.split('/').filter(|part| !["", "."].contains(part)));
-    if !typed.starts_with('/') || parts.is_empty() || parts.contains(&"..") || typed.contains('\0')
-    {
+pub(super) fn parse_path(text: &str) -> Result<String, String> {
+    let parts = Vec::from_iter(text.split('/').filter(|part| !["", "."].contains(part)));
+    if !text.starts_with('/') || parts.is_empty() || parts.contains(&"..") || text.contains('\0') {
         return Err("give the full path of a file or a folder, such as /var/backups".to_owned());
     }
     Ok(format!("/{}", parts.join("/")))

@@ -193,12 +193,12 @@ impl Survey {
                 .or_insert_with(|| "not even root can read it there".to_owned());
         }
         for path in &files.skipped {
-            let why = if selection.excluded.contains(path) {
+            let reason = if selection.excluded.contains(path) {
                 "--exclude names it"
             } else {
                 "it is swap space"
             };
-            self.left_out.insert(path.clone(), why.to_owned());
+            self.left_out.insert(path.clone(), reason.to_owned());
         }
         for path in selection
             .excluded
@@ -333,13 +333,13 @@ impl Survey {
             KERNEL_FOLDERS.join(", ")
         ));
         let mut by_reason = BTreeMap::<_, Vec<_>>::new();
-        for (path, why) in &self.left_out {
-            by_reason.entry(why).or_default().push(path);
+        for (path, reason) in &self.left_out {
+            by_reason.entry(reason).or_default().push(path);
         }
         lines.extend(
             by_reason
                 .iter()
-                .map(|(why, paths)| format!("  {}: {why}", some_of(paths))),
+                .map(|(reason, paths)| format!("  {}: {reason}", some_of(paths))),
         );
         let removed = Vec::from_iter(
             self.removed
@@ -348,7 +348,7 @@ impl Survey {
         );
         lines.extend(
             removals_text(&removed)
-                .map(|words| format!("will be removed from the server: {words}")),
+                .map(|summary| format!("will be removed from the server: {summary}")),
         );
         lines
     }
@@ -368,26 +368,27 @@ pub(super) fn removals_text(removals: &[(String, u64)]) -> Option<String> {
         let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
         by_folder.entry(folder).or_default().push((path, *count));
     }
-    let mut places = Vec::from_iter(by_folder.iter().map(|(folder, paths)| match paths[..] {
-        [(path, 1)] => (1, path.clone()),
-        [(path, count)] => (count, format!("{count} in {path}/")),
-        _ => {
-            let count: u64 = paths.iter().map(|(_, count)| count).sum();
-            (count, format!("{count} in {folder}/"))
-        }
-    }));
-    places.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
-    let total = places.iter().map(|(count, _)| count).sum();
-    let names = Vec::from_iter(places.into_iter().map(|(_, words)| words));
+    let mut folder_totals =
+        Vec::from_iter(by_folder.iter().map(|(folder, paths)| match paths[..] {
+            [(path, 1)] => (1, path.clone()),
+            [(path, count)] => (count, format!("{count} in {path}/")),
+            _ => {
+                let count: u64 = paths.iter().map(|(_, count)| count).sum();
+                (count, format!("{count} in {folder}/"))
+            }
+        }));
+    folder_totals.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
+    let total = folder_totals.iter().map(|(count, _)| count).sum();
+    let names = Vec::from_iter(folder_totals.into_iter().map(|(_, text)| text));
     (total > 0).then(|| format!("{} ({})", counted(total, "file", "files"), some_of(&names)))
 }
 
 /// The first few of a list, and how many follow.
-fn some_of<T: std::fmt::Display>(all: impl IntoIterator<Item = T>) -> String {
-    let mut all = all.into_iter();
+fn some_of<T: std::fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
+    let mut items = items.into_iter();
     let first =
-        Vec::from_iter(all.by_ref().take(MAX_NAMES).map(|name| name.to_string())).join(", ");
-    match all.count() {
+        Vec::from_iter(items.by_ref().take(MAX_NAMES).map(|name| name.to_string())).join(", ");
+    match items.count() {
         0 => first,
         more => format!("{first} and {more} more"),
     }

@@ -75,11 +75,11 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
     switch.print_recovery_advice();
     let guard = switch
         .last_pass()
-        .map_err(|why| switch.await_return(&why))?;
+        .map_err(|reason| switch.await_return(&reason))?;
     if arguments.no_start {
         guard
             .switch_off()
-            .map_err(|why| anyhow!("{}: {why}; see whether it serves", switch.old()))?;
+            .map_err(|reason| anyhow!("{}: {reason}; see whether it serves", switch.old()))?;
         return switch.await_silence();
     }
     let handed_over = guard.hand_over();
@@ -87,10 +87,10 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
         .as_ref()
         .map_or(!guard.shares_address, |is_reachable| *is_reachable);
     drop(guard);
-    let passed = handed_over.map_err(|why| format!("{}: {why}", switch.old()));
+    let passed = handed_over.map_err(|reason| format!("{}: {reason}", switch.old()));
     match passed.and_then(|_| switch.try_server(boot_limit)) {
         Ok(()) => switch.end_old_machine(is_reachable),
-        Err(why) => Err(switch.roll_back(&why, is_reachable)),
+        Err(reason) => Err(switch.roll_back(&reason, is_reachable)),
     }
 }
 
@@ -104,11 +104,11 @@ pub(super) fn resume(arguments: &Import, server: &Server, old: &OldMachine) -> R
     );
     let boot_limit = is_checked(server).then_some(MOST_BOOT_TIME);
     await_trial_verdict(host, server, Trial::new(boot_limit, true))
-        .map_err(|why| anyhow!("{why}; {advice}"))?;
-    let is_told = placement::addresses_of(server)
+        .map_err(|reason| anyhow!("{reason}; {advice}"))?;
+    let has_signalled = placement::addresses_of(server)
         .into_iter()
         .any(|address| address.is_ipv4() && signal_switch_off(host, server, address));
-    if !is_told && old.order("off").is_err() {
+    if !has_signalled && old.order("off").is_err() {
         let finding = format!("{name} serves, and no old machine waits for it");
         return Err(Failure::Refused(format!(
             "{finding}; a further pass needs `palisade server stop {name}` first"
@@ -208,13 +208,13 @@ impl Switch<'_> {
     fn print_recovery_advice(&self) {
         let old = self.old();
         let name = self.name();
-        let then = match shared_address(&self.source.facts, self.server) {
+        let next_step = match shared_address(&self.source.facts, self.server) {
             Some(_) => format!("{old} then serves again by itself"),
             None => format!("then run `touch {GUARD_FOLDER}/back` on {old}, unless that serves"),
         };
         say(&format!(
             "the switch begins. If this command is cut off while {name} runs, repeat it to finish the move. To \
-             go back instead, run `palisade server stop {name}`; {then}"
+             go back instead, run `palisade server stop {name}`; {next_step}"
         ));
     }
 
@@ -257,11 +257,11 @@ impl Switch<'_> {
             Guard::start(old, facts, self.server, &waves).map_err(|error| error.to_string())?;
         let stopped = guard.await_stop(&is_interrupted);
         require_no_signal()?;
-        stopped.map_err(|why| format!("{}: {why}", self.old()))?;
+        stopped.map_err(|reason| format!("{}: {reason}", self.old()))?;
         say(&format!("stopped the services of {}", self.old()));
-        let brought = self.bring_changes(facts.sip.map(|sip| sip.port()));
+        let copy_result = self.bring_changes(facts.sip.map(|sip| sip.port()));
         require_no_signal()?;
-        brought
+        copy_result
             .map(|()| guard)
             .map_err(|failure| describe(&failure))
     }
@@ -324,10 +324,10 @@ impl Switch<'_> {
     }
 
     /// Stops the server, which makes the old machine return to service.
-    fn roll_back(&self, why: &str, is_reachable: bool) -> Failure {
+    fn roll_back(&self, reason: &str, is_reachable: bool) -> Failure {
         let name = self.name();
         say(&format!(
-            "{why}; so {name} stops, and {} returns",
+            "{reason}; so {name} stops, and {} returns",
             self.old()
         ));
         let form = PostServerStop {
@@ -347,7 +347,7 @@ impl Switch<'_> {
                 self.old()
             );
             return anyhow!(
-                "{why}. {name} could not be stopped: {}; {advice}",
+                "{reason}. {name} could not be stopped: {}; {advice}",
                 describe(&failure)
             )
             .into();
@@ -356,12 +356,12 @@ impl Switch<'_> {
             // Ignore a failure here: `await_return` then tells the user what to do.
             drop(self.source.old.order("back"));
         }
-        self.await_return(why)
+        self.await_return(reason)
     }
 
     /// Waits for the old machine to return to service. Returns the command's failure, which
     /// includes the machine's state.
-    fn await_return(&self, why: &str) -> Failure {
+    fn await_return(&self, reason: &str) -> Failure {
         let old = self.old();
         let port = self.source.facts.sip.map(|sip| sip.port());
         let began = Instant::now();
@@ -369,9 +369,11 @@ impl Switch<'_> {
             let state = self.source.old.look().filter(|state| !state.has_guard);
             if state.is_some_and(|state| port.is_none_or(|port| state.listens_on(port))) {
                 // Ctrl-C also ends ssh, and that may have been noticed first.
-                let why = require_no_signal().err().unwrap_or_else(|| why.to_owned());
+                let reason = require_no_signal()
+                    .err()
+                    .unwrap_or_else(|| reason.to_owned());
                 return anyhow!(
-                    "{why}. The services of {old} are started again, and {} is stopped",
+                    "{reason}. The services of {old} are started again, and {} is stopped",
                     self.name()
                 )
                 .into();
@@ -380,7 +382,7 @@ impl Switch<'_> {
         }
         let advice = format!("run `touch {GUARD_FOLDER}/back` on its console, or reboot it");
         anyhow!(
-            "{why}. {} is stopped, and {old} was not seen to serve again; {advice}",
+            "{reason}. {} is stopped, and {old} was not seen to serve again; {advice}",
             self.name()
         )
         .into()
@@ -438,7 +440,7 @@ fn listen_for_signals() -> Result<(), Failure> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        let _inside = runtime.enter();
+        let _runtime_guard = runtime.enter();
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
         let mut hangup = signal(SignalKind::hangup())?;

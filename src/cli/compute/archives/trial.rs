@@ -78,7 +78,7 @@ impl Trial {
         }
         self.has_booted |= finding != Finding::Absent;
         let lasted = waited.saturating_sub(self.finding.1);
-        let (missing, limit) = match (finding, self.boot_limit) {
+        let (failure, limit) = match (finding, self.boot_limit) {
             (Finding::Reached, _) => return Some(Ok(())),
             (Finding::NoGateway, _) if !self.needs_gateway => return Some(Ok(())),
             (Finding::Silent | Finding::Nearby, None) if lasted >= STEADY_RUN => {
@@ -95,7 +95,7 @@ impl Trial {
             ),
             (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(LIMIT)),
         };
-        (limit <= lasted || waited >= LIMIT).then_some(Err(missing))
+        (limit <= lasted || waited >= LIMIT).then_some(Err(failure))
     }
 }
 
@@ -156,12 +156,12 @@ mod tests {
         mut trial: Trial,
         found: impl Fn(u64) -> Finding,
     ) -> (u64, Result<(), &'static str>) {
-        let look = |second| {
+        let verdict_at = |second| {
             Some((
                 second,
                 trial.see(found(second), Duration::from_secs(second))?,
             ))
         };
-        (0..1_000).find_map(look).unwrap()
+        (0..1_000).find_map(verdict_at).unwrap()
     }
 }

@@ -160,17 +160,17 @@ impl Units {
     /// services, and the databases.
     pub(super) fn stop_order(&self, sip_processes: &BTreeSet<u32>) -> StopOrder {
         let mut services = self.services();
-        let mut telephone = BTreeSet::new();
+        let mut pbx_units = BTreeSet::new();
         let mut loose_processes = Vec::new();
         for process in sip_processes {
             let holder = self.unit_of(*process).map(|unit| unit.name.as_str());
             let holder = holder.filter(|name| services.contains(name));
             match holder.or_else(|| PBX_UNITS.into_iter().find(|name| self.is_active(name))) {
-                Some(name) => _ = telephone.insert(name),
+                Some(name) => _ = pbx_units.insert(name),
                 None => loose_processes.push(*process),
             }
         }
-        services.extend(&telephone);
+        services.extend(&pbx_units);
         let needs = BTreeMap::from_iter(
             services
                 .iter()
@@ -178,12 +178,12 @@ impl Units {
         );
         let is_database = |name: &str| DATABASES.contains(&stem(name));
         let wave_of = |name: &str, needed: &BTreeSet<&str>| {
-            if telephone.contains(name) || !needed.is_disjoint(&telephone) {
+            if pbx_units.contains(name) || !needed.is_disjoint(&pbx_units) {
                 1
             } else if is_database(name)
                 || needs
                     .iter()
-                    .any(|(user, its)| is_database(user) && its.contains(name))
+                    .any(|(user, dependencies)| is_database(user) && dependencies.contains(name))
             {
                 3
             } else {
@@ -217,14 +217,14 @@ impl Units {
     /// The units in `among` that start before the unit `name`, directly or through other units.
     fn needed_by<'a>(&'a self, name: &'a str, among: &BTreeSet<&str>) -> BTreeSet<&'a str> {
         let mut found = BTreeSet::new();
-        let mut open = vec![name];
-        while let Some(next) = open.pop() {
+        let mut to_visit = vec![name];
+        while let Some(next) = to_visit.pop() {
             let earlier = self
                 .units
                 .iter()
                 .filter(|unit| unit.name == next)
                 .flat_map(|unit| &unit.after);
-            open.extend(
+            to_visit.extend(
                 earlier
                     .map(String::as_str)
                     .filter(|name| found.insert(*name)),

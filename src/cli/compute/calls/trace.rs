@@ -137,45 +137,48 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
         ("account", options.account.as_deref()),
     ]);
     let is_text = options.format == Format::Text;
-    let mut last = None::<CallTrace>;
+    let mut previous_trace = None::<CallTrace>;
     let mut ladder = Ladder::default();
-    let mut after = 0;
+    let mut after_micros = 0;
     let call = loop {
-        let trace: CallTrace = get(host, &format!("/calls/trace?{query}&after={after}"))?;
-        let new = Vec::from_iter(trace.messages.iter().filter(|message| {
-            last.as_ref()
-                .is_none_or(|last| !last.messages.contains(message))
+        let trace: CallTrace = get(host, &format!("/calls/trace?{query}&after={after_micros}"))?;
+        let new_messages = Vec::from_iter(trace.messages.iter().filter(|message| {
+            previous_trace
+                .as_ref()
+                .is_none_or(|previous_trace| !previous_trace.messages.contains(message))
         }));
         if let Some(path) = &options.pcap
-            && (last.is_none() || !new.is_empty())
+            && (previous_trace.is_none() || !new_messages.is_empty())
         {
             save(host, &query, path)?;
         }
-        if last.as_ref().is_none_or(|last| last.gaps != trace.gaps) {
+        if previous_trace
+            .as_ref()
+            .is_none_or(|previous_trace| previous_trace.gaps != trace.gaps)
+        {
             print_gaps(&trace.gaps);
         }
         if trace.more {
             eprintln!("earlier messages are left out");
         }
         if is_text {
-            for message in new.iter() {
+            for message in new_messages.iter() {
                 ladder.print(message, &trace, options.full);
             }
         } else {
-            output::list(&new);
+            output::list(&new_messages);
         }
         let has_ended = trace
             .call
             .as_ref()
             .is_some_and(|call| !matches!(call.state, CallState::Ringing | CallState::Talking));
-        if !options.follow || (has_ended && new.is_empty()) {
+        if !options.follow || (has_ended && new_messages.is_empty()) {
             break trace.call;
         }
-        after = trace
-            .messages
-            .last()
-            .map_or(after, |newest| newest.micros.saturating_sub(OVERLAP_MICROS));
-        last = Some(trace);
+        after_micros = trace.messages.last().map_or(after_micros, |newest| {
+            newest.micros.saturating_sub(OVERLAP_MICROS)
+        });
+        previous_trace = Some(trace);
         std::thread::sleep(ASK_EVERY);
     };
     if is_text && ladder.day.is_empty() {
@@ -215,28 +218,32 @@ struct Ladder {
 
 impl Ladder {
     fn print(&mut self, message: &TracedMessage, trace: &CallTrace, is_full: bool) {
-        let side = |traced_message: &TracedMessage| {
+        let is_on_right = |traced_message: &TracedMessage| {
             let legs = trace.call.iter().flat_map(|call| &call.legs);
-            let nearest = legs.rev().max_by_key(|leg| {
+            let best_matching_leg = legs.rev().max_by_key(|leg| {
                 (
                     leg.call_id == traced_message.call_id,
                     peer(traced_message).contains(&leg.address),
                     peer(traced_message).ends_with(&format!(":{}", leg.port)),
                 )
             });
-            nearest.is_some_and(|leg| !leg.inbound)
+            best_matching_leg.is_some_and(|leg| !leg.inbound)
         };
-        let first_of = |is_right| {
+        let first_message_on_side = |is_right| {
             [message]
                 .into_iter()
                 .chain(&trace.messages)
-                .find(|traced_message| side(traced_message) == is_right)
+                .find(|traced_message| is_on_right(traced_message) == is_right)
         };
-        let is_right = side(message);
+        let is_right = is_on_right(message);
         let day = message.at.0.get(..10).unwrap_or_default();
         if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer(message)) {
-            self.peers = [false, true]
-                .map(|is_right| first_of(is_right).map(peer).cloned().unwrap_or_default());
+            self.peers = [false, true].map(|is_right| {
+                first_message_on_side(is_right)
+                    .map(peer)
+                    .cloned()
+                    .unwrap_or_default()
+            });
             day.clone_into(&mut self.day);
             let [left, right] = &self.peers;
             let system = if message.inbound {

@@ -16,13 +16,13 @@ const COPIED_LINK_TIME: i64 = 86_400;
 const HOLE_BYTES: usize = 64 << 10;
 
 /// Refuses a destination whose path leads through a link that an earlier copy has brought.
-pub(crate) fn refuse_copied_link(typed: &Path) -> io::Result<()> {
+pub(crate) fn refuse_copied_link(destination: &Path) -> io::Result<()> {
     let is_copied = |path: &&Path| {
         fs::symlink_metadata(path)
-            .is_ok_and(|found| found.is_symlink() && found.mtime() == COPIED_LINK_TIME)
+            .is_ok_and(|metadata| metadata.is_symlink() && metadata.mtime() == COPIED_LINK_TIME)
     };
     // Normalise the path, since a trailing slash would follow a link.
-    let path = PathBuf::from_iter(std::path::absolute(typed)?.components());
+    let path = PathBuf::from_iter(std::path::absolute(destination)?.components());
     path.ancestors().find(is_copied).map_or(Ok(()), |link| {
         Err(io::Error::other(format!(
             "'{}' is a link that was copied out of a server; remove it first",
@@ -39,34 +39,36 @@ pub(super) struct Staging {
 
 impl Staging {
     /// As with `cp`, a destination that is a folder gets the copy inside, under the typed name.
-    pub(super) fn beside(typed: &Path, guest_path: &Path) -> io::Result<Self> {
-        refuse_copied_link(typed)?;
+    pub(super) fn beside(given_path: &Path, guest_path: &Path) -> io::Result<Self> {
+        refuse_copied_link(given_path)?;
         let destination = match guest_path.file_name() {
             // Version 0.1.0 did not mark its links.
-            _ if typed.is_symlink() && typed.is_file() => {
+            _ if given_path.is_symlink() && given_path.is_file() => {
                 return Err(io::Error::other(
                     "it is a link; remove it, or name the file that it leads to",
                 ));
             }
-            _ if !typed.is_dir() => std::path::absolute(typed)?,
+            _ if !given_path.is_dir() => std::path::absolute(given_path)?,
             _ if guest_path.as_os_str().as_encoded_bytes().ends_with(b"/.") => {
-                fs::canonicalize(typed)?
+                fs::canonicalize(given_path)?
             }
-            Some(name) => typed.join(name),
+            Some(name) => given_path.join(name),
             None => {
                 return Err(io::Error::other(
                     "it exists; name a new folder for this copy",
                 ));
             }
         };
-        if fs::metadata(&destination).is_ok_and(|found| !found.is_dir() && !found.is_file()) {
+        if fs::metadata(&destination)
+            .is_ok_and(|metadata| !metadata.is_dir() && !metadata.is_file())
+        {
             return Err(io::Error::other(
                 "it is no file and no folder; write - for standard output",
             ));
         }
         let name = format!(".palisade-cp-{}", std::process::id());
-        let folder = if typed.is_dir() {
-            typed.join(name)
+        let folder = if given_path.is_dir() {
+            given_path.join(name)
         } else {
             destination.with_file_name(name)
         };
@@ -140,18 +142,19 @@ impl Staging {
 
     /// Moves the archive's top entry to the destination.
     pub(super) fn commit(&self) -> io::Result<()> {
-        let tops: Vec<_> = fs::read_dir(&self.folder)?
+        let top_entries: Vec<_> = fs::read_dir(&self.folder)?
             .take(2)
             .collect::<Result<_, _>>()?;
         let ([top], true) = (
-            tops.as_slice(),
-            tops.iter().all(|top| !top.path().is_symlink()),
+            top_entries.as_slice(),
+            top_entries.iter().all(|top| !top.path().is_symlink()),
         ) else {
             return Err(io::Error::other(
                 "the server has sent no single file or folder",
             ));
         };
-        let is_folder = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
+        let is_folder =
+            |path: &Path| fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_dir());
         // Folders that exist are merged. A link is replaced, and never followed.
         let mut moves = vec![(top.path(), self.destination.clone())];
         while let Some((from, to)) = moves.pop() {
@@ -171,11 +174,11 @@ impl Staging {
 /// Makes a file sparse. After a failure it has the same contents, and only takes more space.
 fn punch_holes(path: &Path) -> io::Result<()> {
     let mut file = fs::File::options().read(true).write(true).open(path)?;
-    let found = file.metadata()?;
+    let metadata = file.metadata()?;
     let step = HOLE_BYTES as u64;
     let mut block = vec![0; HOLE_BYTES];
     let zeros = vec![0; HOLE_BYTES];
-    for number in 0..found.len() / step {
+    for number in 0..metadata.len() / step {
         file.read_exact(&mut block)?;
         if block == zeros {
             fallocate(
@@ -186,12 +189,12 @@ fn punch_holes(path: &Path) -> io::Result<()> {
             )?;
         }
     }
-    file.set_modified(found.modified()?)
+    file.set_modified(metadata.modified()?)
 }
 
 impl Drop for Staging {
     fn drop(&mut self) {
-        let _gone = fs::remove_dir_all(&self.folder);
+        let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
@@ -219,16 +222,16 @@ mod tests {
 
     #[test]
     fn the_names_in_an_archive_reach_nothing_outside_the_destination() {
-        let here = std::env::temp_dir().join(format!("staging-{}", std::process::id()));
-        fs::create_dir_all(here.join("other")).unwrap();
+        let test_dir = std::env::temp_dir().join(format!("staging-{}", std::process::id()));
+        fs::create_dir_all(test_dir.join("other")).unwrap();
         let copy = |entries: &[_]| {
-            let staging = Staging::beside(&here, Path::new("/etc/conf")).unwrap();
+            let staging = Staging::beside(&test_dir, Path::new("/etc/conf")).unwrap();
             staging
                 .unpack(archive(entries).as_slice())
                 .and_then(|()| staging.commit())
         };
         let top = (EntryType::Directory, "named-by-guest", "");
-        let other = here.join("other");
+        let other = test_dir.join("other");
         let link = (
             EntryType::Symlink,
             "named-by-guest/out",
@@ -236,7 +239,7 @@ mod tests {
         );
         let through_link = (EntryType::Regular, "named-by-guest/out/x", "1");
         assert!(copy(&[top, link, through_link]).is_err());
-        assert!(!here.join("conf").exists());
+        assert!(!test_dir.join("conf").exists());
         copy(&[
             top,
             link,
@@ -249,12 +252,12 @@ mod tests {
             "the link of the first copy is not followed"
         );
         for later in ["conf/out", "conf/out/", "conf/out/x"] {
-            let refused = Staging::beside(&here.join(later), Path::new("/etc/x"))
+            let error = Staging::beside(&test_dir.join(later), Path::new("/etc/x"))
                 .err()
                 .unwrap();
             assert!(
-                refused.to_string().contains("copied out of a server"),
-                "{later}: {refused}"
+                error.to_string().contains("copied out of a server"),
+                "{later}: {error}"
             );
         }
         assert!(
@@ -262,7 +265,7 @@ mod tests {
             "a link is no copy"
         );
         assert_eq!(
-            fs::metadata(here.join("conf/a"))
+            fs::metadata(test_dir.join("conf/a"))
                 .unwrap()
                 .permissions()
                 .mode()
@@ -272,10 +275,10 @@ mod tests {
         assert_eq!(
             [
                 fs::read_dir(&other).unwrap().count(),
-                fs::read_dir(&here).unwrap().count()
+                fs::read_dir(&test_dir).unwrap().count()
             ],
             [0, 2]
         );
-        fs::remove_dir_all(here).unwrap();
+        fs::remove_dir_all(test_dir).unwrap();
     }
 }

@@ -8,15 +8,15 @@ use crate::print::plain;
 use crate::{Failure, secret};
 
 pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
-    let unusable = |why: String| {
+    let read_error = |why: String| {
         Failure::Usage(format!(
             "read '{}': {why}",
             plain(&path.display().to_string())
         ))
     };
-    let text = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    let text = config::text_file::read(path).map_err(|error| read_error(error.to_string()))?;
     secret::warn_if_readable_by_others(path);
-    parse(&text).map_err(unusable)
+    parse(&text).map_err(read_error)
 }
 
 /// Removes the password and the repository from `variables`, so that only the access keys remain,

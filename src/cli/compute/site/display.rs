@@ -103,10 +103,10 @@ const POINT_TABLE: Table<SitePoint, 7> = Table {
 
 /// The space that a source's replicas take; empty if that is unknown.
 pub(super) fn format_use(used: Option<u64>, quota: Option<u64>) -> String {
-    let of = quota
+    let quota_suffix = quota
         .map(|quota| format!(" of {}", format_bytes(quota)))
         .unwrap_or_default();
-    used.map(|used| format_bytes(used) + &of)
+    used.map(|used| format_bytes(used) + &quota_suffix)
         .unwrap_or_default()
 }
 
@@ -133,7 +133,7 @@ pub(super) fn print_site(site: &Site) {
     let role = match &site.role {
         SiteRole::Target => "target: it keeps replicas of this cluster".to_owned(),
         SiteRole::Source => "source: it replicates here".to_owned(),
-        SiteRole::Other(newer) => plain(newer),
+        SiteRole::Other(unknown_role) => plain(unknown_role),
     };
     let until = site
         .invited_until
@@ -194,20 +194,20 @@ pub(super) fn print_attention(site: &Site) {
     {
         println!("before a takeover of {name}: palisade site map {name} {network} --to NETWORK");
     }
-    let taken = Vec::from_iter(
+    let taken_over = Vec::from_iter(
         site.servers
             .iter()
             .filter(|server| server.taken_over)
             .map(|server| plain(&server.name)),
     );
-    match (taken.join(", "), &site.role) {
+    match (taken_over.join(", "), &site.role) {
         (none, _) if none.is_empty() => {}
-        (taken, SiteRole::Target) => {
+        (taken_over, SiteRole::Target) => {
             println!(
-                "{name} has taken over {taken}; to go back: palisade site failback {name} --all"
+                "{name} has taken over {taken_over}; to go back: palisade site failback {name} --all"
             )
         }
-        (taken, _) => println!("taken over from {name}: {taken}"),
+        (taken_over, _) => println!("taken over from {name}: {taken_over}"),
     }
 }
 
@@ -222,30 +222,30 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
             .collect(),
     };
     let mut points = Vec::new();
-    let mut uses = Vec::new();
+    let mut usage_lines = Vec::new();
     let mut failures = Vec::new();
     for name in names {
         match fetch_points(host, &name) {
-            Ok((receiveds, used)) => {
-                points.extend(receiveds);
-                uses.push(format!("used with {}: {used}", plain(&name)));
+            Ok((site_points, used)) => {
+                points.extend(site_points);
+                usage_lines.push(format!("used with {}: {used}", plain(&name)));
             }
             Err(failure) => failures.push(failure),
         }
     }
-    if !uses.is_empty() || failures.is_empty() {
+    if !usage_lines.is_empty() || failures.is_empty() {
         POINT_TABLE.print(&points, format);
     }
     if format == Format::Text {
-        for line in &uses {
+        for line in &usage_lines {
             println!("{line}");
         }
     }
-    let last = failures.pop();
+    let last_failure = failures.pop();
     for failure in &failures {
         failure.print();
     }
-    last.map_or(Ok(()), Err)
+    last_failure.map_or(Ok(()), Err)
 }
 
 /// All recovery points of a site, and the space that they take.

@@ -119,7 +119,7 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     };
     let started = chosen.start("takeover", &form)?;
     let name = plain(&chosen.site.name);
-    let mut runs_any = false;
+    let mut has_started_any = false;
     if started.allowed > 0 {
         let entries = counted(started.allowed as u64, "entry", "entries");
         println!("the allowlist has got {entries} of {name} for 30 days");
@@ -130,7 +130,7 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
             plain(problem)
         );
     }
-    let followed = chosen.follow("takeover", &started, |task| {
+    let result = chosen.follow("takeover", &started, |task| {
         let server = display::wait_until_settled(
             &chosen.site.host,
             task.server.as_ref().map_or("-", |server| &server.id),
@@ -144,13 +144,13 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
             print_change(change);
         }
         crate::compute::forwards::print_lost(server.lost.as_ref());
-        runs_any = true;
+        has_started_any = true;
         Ok(())
     });
-    if runs_any {
+    if has_started_any {
         println!("to go back with all new data, run `palisade site failback SITE --all` at {name}");
     }
-    followed
+    result
 }
 
 fn print_change(

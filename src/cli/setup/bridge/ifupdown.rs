@@ -48,17 +48,17 @@ fn read(path: &Path, depth: usize) -> anyhow::Result<Files> {
         .with_context(|| format!("{} includes itself", path.display()))?;
     let text = machine::read(path)?;
     let mut files = vec![(path.to_owned(), text.clone())];
-    for (keyword, place) in text
+    for (keyword, included_path) in text
         .lines()
         .filter_map(|line| line.trim().split_once([' ', '\t']))
     {
-        let place = path.with_file_name("").join(place.trim());
+        let included_path = path.with_file_name("").join(included_path.trim());
         let (folder, pattern) = match keyword {
             "source" => (
-                place.with_file_name(""),
-                place.file_name().and_then(|name| name.to_str()),
+                included_path.with_file_name(""),
+                included_path.file_name().and_then(|name| name.to_str()),
             ),
-            "source-directory" => (place.clone(), None),
+            "source-directory" => (included_path.clone(), None),
             _ => continue,
         };
         for file in machine::entries(&folder)
@@ -94,7 +94,7 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
     let mut changed = Vec::new();
     let mut sections = Vec::new();
     for (path, text) in files {
-        let mut new = String::new();
+        let mut new_text = String::new();
         for line in text.split_inclusive('\n') {
             let words = Vec::from_iter(line.split_whitespace());
             let unclear = || {
@@ -105,7 +105,7 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
                 )
             };
             if line.trim_start().starts_with('#') || line.trim_start().starts_with("source") {
-                new += line;
+                new_text += line;
                 continue;
             }
             ensure!(!mentions(line, BRIDGE), unclear());
@@ -113,12 +113,12 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
                 _ if !mentions(line, port) => line.to_owned(),
                 ["iface", name, family, method] if *name == port => {
                     if sections.is_empty() {
-                        new += &format!("auto {BRIDGE}\n");
+                        new_text += &format!("auto {BRIDGE}\n");
                     }
-                    new += &format!("iface {BRIDGE} {family} {method}\n");
+                    new_text += &format!("iface {BRIDGE} {family} {method}\n");
                     // Each section runs the hooks, and the first makes the bridge.
                     if sections.is_empty() {
-                        new +=
+                        new_text +=
                             &format!("\tbridge_ports {port}\n\tbridge_hw {mac}\n\tbridge_fd 0\n");
                     }
                     sections.push(path);
@@ -142,16 +142,16 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
                 }
                 // Settings of the NIC stay with the NIC.
                 [_, tool, ..] if tool.ends_with("ethtool") => {
-                    new += line;
+                    new_text += line;
                     continue;
                 }
                 _ => line.to_owned(),
             };
             ensure!(!mentions(&line, port), unclear());
-            new += &line;
+            new_text += &line;
         }
-        if new != *text {
-            changed.push((path.clone(), new));
+        if new_text != *text {
+            changed.push((path.clone(), new_text));
         }
     }
     sections.dedup();
@@ -165,10 +165,11 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
 
 /// Whether a line mentions the device, also in forms such as `eth0:1` and `eth0.5`, or in a path.
 fn mentions(line: &str, device: &str) -> bool {
-    let is_part = |letter: char| letter.is_ascii_alphanumeric();
+    let is_name_character = |letter: char| letter.is_ascii_alphanumeric();
     line.match_indices(device).any(|(at, _)| {
         let (before, rest) = line.split_at(at);
-        !before.ends_with(is_part) && !rest.split_at(device.len()).1.starts_with(is_part)
+        !before.ends_with(is_name_character)
+            && !rest.split_at(device.len()).1.starts_with(is_name_character)
     })
 }
 

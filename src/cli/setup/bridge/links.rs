@@ -106,7 +106,7 @@ impl Network {
         self.links
             .iter()
             .flat_map(|link| &link.addr_info)
-            .any(|other_address| other_address.local.to_string() == address)
+            .any(|assigned| assigned.local.to_string() == address)
     }
 
     /// Whether `link` is wired Ethernet, with no other interface stacked above or below it.
@@ -155,21 +155,21 @@ impl Network {
         let bridge = after.link(BRIDGE).context("it did not appear")?;
         let is_plugged = after
             .link(&port.ifname)
-            .is_some_and(|now| now.master.as_deref() == Some(BRIDGE));
+            .is_some_and(|current| current.master.as_deref() == Some(BRIDGE));
         ensure!(is_plugged, "{} did not become its port", port.ifname);
         for Address { local, .. } in port.addresses() {
             ensure!(
-                bridge.addresses().any(|now| now.local == *local),
+                bridge.addresses().any(|current| current.local == *local),
                 "it did not get the address {local}"
             );
         }
         for Route { dst, gateway, .. } in
             self.routes_of(port).filter(|route| route.protocol != "ra")
         {
-            let is_there = after
+            let has_route = after
                 .routes_of(bridge)
-                .any(|now| now.dst == *dst && now.gateway == *gateway);
-            ensure!(is_there, "it did not get the route to {dst}");
+                .any(|current| current.dst == *dst && current.gateway == *gateway);
+            ensure!(has_route, "it did not get the route to {dst}");
         }
         Ok(())
     }

@@ -74,13 +74,13 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
          systemctl disable --now {UNDO}.timer\nrm -r {UNITS}/{UNDO}.timer {UNITS}/{UNDO}.service {FOLDER}\n"
     );
     write_file("undo.sh", &script)?;
-    let about = "[Unit]\nDescription=Palisade: takes back a bridge that was not confirmed\n";
+    let unit_section = "[Unit]\nDescription=Palisade: takes back a bridge that was not confirmed\n";
     // With this KillMode a client of DHCP outlives the script that has started it.
     let service = format!(
-        "{about}[Service]\nType=oneshot\nKillMode=process\nExecStart=/bin/sh {FOLDER}/undo.sh\n"
+        "{unit_section}[Service]\nType=oneshot\nKillMode=process\nExecStart=/bin/sh {FOLDER}/undo.sh\n"
     );
     let timer = format!(
-        "{about}[Timer]\nOnActiveSec={SECONDS}\nAccuracySec=1\n[Install]\nWantedBy=timers.target\n"
+        "{unit_section}[Timer]\nOnActiveSec={SECONDS}\nAccuracySec=1\n[Install]\nWantedBy=timers.target\n"
     );
     for (kind, text) in [("service", service), ("timer", timer)] {
         machine::write(&Path::new(UNITS).join(format!("{UNDO}.{kind}")), &text)?;
@@ -95,7 +95,7 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
 /// Applies the change in a systemd unit, so that a lost session does not stop it halfway.
 pub(super) fn apply() -> anyhow::Result<()> {
     let script = format!("{FOLDER}/apply.sh");
-    let words = [
+    let arguments = [
         "--unit",
         APPLY,
         "--collect",
@@ -104,15 +104,15 @@ pub(super) fn apply() -> anyhow::Result<()> {
         "/bin/sh",
         &script,
     ];
-    let has_worked = machine::output("systemd-run", &words)?.status.success();
+    let has_worked = machine::output("systemd-run", &arguments)?.status.success();
     has_worked
         .then_some(())
         .with_context(|| format!("the network tool failed; see `journalctl -u {APPLY}`"))
 }
 
 pub(super) fn keep() -> anyhow::Result<()> {
-    let taken = fs::remove_file(Path::new(FOLDER).join("pending"));
-    taken
+    let removal = fs::remove_file(Path::new(FOLDER).join("pending"));
+    removal
         .ok()
         .with_context(|| format!("it was not confirmed within {SECONDS} seconds"))?;
     // Without `pending` the script only removes itself. If this fails, the timer runs it.
@@ -121,10 +121,10 @@ pub(super) fn keep() -> anyhow::Result<()> {
 }
 
 pub(super) fn undo() -> anyhow::Result<()> {
-    let ended = machine::run("systemctl", &["start", &format!("{UNDO}.service")]);
+    let result = machine::run("systemctl", &["start", &format!("{UNDO}.service")]);
     // Ignore a failure if the timer has already undone the change.
     if Path::new(FOLDER).exists() {
-        ended.map(drop)
+        result.map(drop)
     } else {
         Ok(())
     }

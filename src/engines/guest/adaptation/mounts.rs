@@ -25,14 +25,14 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     if adaptation.has_settings(CRYPTTAB) {
         adaptation.set_aside(CRYPTTAB, "a container has no disks to unlock")?;
     }
-    let mut names = Vec::new();
+    let mut removed_units = Vec::new();
     for path in adaptation.files.list(UNIT_FOLDER, |name| {
         name.ends_with(".mount") || name.ends_with(".swap")
     }) {
         let text = adaptation.files.read_text(&path);
-        let value = |wanted| {
+        let value = |wanted_key| {
             unit_settings(&text)
-                .filter(|(key, _)| *key == wanted)
+                .filter(|(key, _)| *key == wanted_key)
                 .last()
                 .map_or("", |unit_setting| unit_setting.1)
         };
@@ -42,7 +42,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
                 &format!("a container cannot mount {}", value("What")),
             )?;
             let name = path.rsplit('/').next().unwrap_or_default();
-            names.extend([name.to_owned(), name.replace(".mount", ".automount")]);
+            removed_units.extend([name.to_owned(), name.replace(".mount", ".automount")]);
         }
     }
     let folders = adaptation.files.list(UNIT_FOLDER, |name| {
@@ -50,7 +50,9 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     });
     for folder in folders.iter().take(MAX_DEPENDENCY_FOLDERS) {
         let links = adaptation.files.list(folder, |name| {
-            names.iter().any(|other_name| other_name == name)
+            removed_units
+                .iter()
+                .any(|removed_unit| removed_unit == name)
         });
         links
             .iter()
@@ -73,7 +75,7 @@ fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<S
     for line in table.lines() {
         let words = words_of(line);
         let [source, folder, kind, options] =
-            [0, 1, 2, 3].map(|at| words.get(at).copied().unwrap_or_default());
+            [0, 1, 2, 3].map(|index| words.get(index).copied().unwrap_or_default());
         let is_possible = is_possible(kind, options) && folder != "/";
         if words.is_empty() || (is_possible && options.split(',').any(|option| option == "nofail"))
         {
@@ -92,14 +94,14 @@ fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<S
                 && !["/boot", "/efi", "/proc", "/sys", "/dev", "/media"]
                     .iter()
                     .any(|prefix| folder.starts_with(prefix));
-            let missing = if is_for_data && is_empty(&folder.replace("\\040", " ")) {
+            let missing_files_note = if is_for_data && is_empty(&folder.replace("\\040", " ")) {
                 "; NO FILES of it have come"
             } else {
                 ""
             };
             changes.push(match kind {
                 "swap" => format!("set aside the swap space {source}"),
-                _ => format!("set aside the mount of {folder} from {source}{missing}"),
+                _ => format!("set aside the mount of {folder} from {source}{missing_files_note}"),
             });
         }
     }

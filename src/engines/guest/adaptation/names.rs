@@ -77,16 +77,16 @@ fn proxmox_lines(settings: &str) -> String {
 /// Returns a line for each interface that gets an address. Interfaces with a static address come
 /// first, since the server is given the first static address.
 fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
-    let mut fixed = String::new();
-    let mut by_dhcp = String::new();
+    let mut static_lines = String::new();
+    let mut dhcp_lines = String::new();
     for Section { name, text } in files.flat_map(|(path, text)| sections_of(path, &text)) {
-        let has_line = |wanted: &[&str]| {
+        let has_line = |suffixes: &[&str]| {
             let settings = text.lines().filter(|line| !words_of(line).is_empty());
-            let mut packed = settings.map(|line| {
+            let mut normalized = settings.map(|line| {
                 line.replace([' ', '\t', '"', '\''], "")
                     .to_ascii_lowercase()
             });
-            packed.any(|line| wanted.iter().any(|end| line.ends_with(end)))
+            normalized.any(|line| suffixes.iter().any(|end| line.ends_with(end)))
         };
         // An alias such as ens18:1 is a further address of its NIC.
         let name = name.split(':').next().unwrap_or_default();
@@ -94,12 +94,12 @@ fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
         found.read(&text);
         match found.address {
             _ if has_line(&UNUSED_LINES) => {}
-            Some(address) => fixed += &format!("{name} {address}\n"),
-            None if has_line(&DHCP_LINES) => by_dhcp += &format!("{name}\n"),
+            Some(address) => static_lines += &format!("{name} {address}\n"),
+            None if has_line(&DHCP_LINES) => dhcp_lines += &format!("{name}\n"),
             None => {}
         }
     }
-    fixed + &by_dhcp
+    static_lines + &dhcp_lines
 }
 
 fn sections_of(path: &str, text: &str) -> Vec<Section> {
@@ -109,10 +109,10 @@ fn sections_of(path: &str, text: &str) -> Vec<Section> {
         return netplan_sections(text);
     }
     let is_name = |(key, _): &(&str, &str)| ["DEVICE", "Name", "interface-name"].contains(key);
-    let named = unit_settings(text)
+    let configured_name = unit_settings(text)
         .find(is_name)
         .map(|(_, value)| value.trim_matches(['"', '\'']));
-    let name = named
+    let name = configured_name
         .or_else(|| Some(path.rsplit_once("/ifcfg-")?.1))
         .and_then(|names| names.split(' ').next());
     Vec::from_iter(name.map(|name| Section {

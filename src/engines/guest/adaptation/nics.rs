@@ -60,7 +60,7 @@ pub(super) struct FoundSettings {
 pub(super) fn settings_files(files: &ConfigFiles) -> Vec<String> {
     let others = SETTINGS_FOLDERS
         .iter()
-        .flat_map(|(folder, start, end, _)| files_in(files, folder, start, end));
+        .flat_map(|(folder, prefix, suffix, _)| files_in(files, folder, prefix, suffix));
     ifupdown_files(files).chain(others).collect()
 }
 
@@ -70,9 +70,9 @@ fn ifupdown_files(files: &ConfigFiles) -> impl Iterator<Item = String> {
         .chain(files.list(&format!("{INTERFACES}.d"), |_| true))
 }
 
-fn files_in(files: &ConfigFiles, folder: &str, start: &str, end: &str) -> Vec<String> {
+fn files_in(files: &ConfigFiles, folder: &str, prefix: &str, suffix: &str) -> Vec<String> {
     files.list(folder, |name| {
-        name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo"
+        name.starts_with(prefix) && name.ends_with(suffix) && name != "ifcfg-lo"
     })
 }
 
@@ -85,9 +85,9 @@ pub(super) fn adapt(
     let files = adaptation.files;
     let mut found = FoundSettings::default();
     for path in ifupdown_files(files) {
-        let before = files.read_text(&path);
-        found.read(&before);
-        let (text, changes) = adapted_interfaces(&before, primary);
+        let original = files.read_text(&path);
+        found.read(&original);
+        let (text, changes) = adapted_interfaces(&original, primary);
         if !changes.is_empty() {
             adaptation.rewrite(&path, text)?;
             for change in changes.iter() {
@@ -95,8 +95,8 @@ pub(super) fn adapt(
             }
         }
     }
-    for (folder, start, end, why) in SETTINGS_FOLDERS {
-        for path in files_in(files, folder, start, end) {
+    for (folder, prefix, suffix, why) in SETTINGS_FOLDERS {
+        for path in files_in(files, folder, prefix, suffix) {
             found.read(&files.read_text(&path));
             if let Some(why) = why
                 && adaptation.has_settings(&path)
@@ -134,7 +134,7 @@ impl FoundSettings {
     /// Reads a file of ifupdown, netplan, systemd-networkd, NetworkManager or network-scripts.
     pub(super) fn read(&mut self, text: &str) {
         // The indentation of netplan's key `nameservers`; `None` outside its block.
-        let mut block = None;
+        let mut nameservers_depth = None;
         for line in text.lines().filter(|line| !words_of(line).is_empty()) {
             let depth = line.len() - line.trim_start().len();
             let mut words = line
@@ -145,7 +145,7 @@ impl FoundSettings {
                 .unwrap_or_default()
                 .trim_end_matches(':')
                 .to_ascii_lowercase();
-            block = block
+            nameservers_depth = nameservers_depth
                 .filter(|outer| *outer < depth)
                 .or((key == "nameservers").then_some(depth));
             let parse = |word: &str| word.split('/').next()?.parse::<IpAddr>().ok();
@@ -158,7 +158,7 @@ impl FoundSettings {
                     self.domains
                         .extend(words.filter(is_name).map(str::to_owned));
                 }
-                _ if block.is_some() || key.starts_with("dns") => {
+                _ if nameservers_depth.is_some() || key.starts_with("dns") => {
                     self.name_servers.extend(words.filter_map(parse))
                 }
                 "address" | "address1" | "addresses" | "ipaddr" | "-" => {
@@ -189,7 +189,8 @@ fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
     let name = name.split('=').next().unwrap_or_default();
     // ifdown would take such a NIC for a VLAN of its own, and delete it.
     let is_like_vlan = name.contains('.') || name.starts_with("vlan");
-    if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|start| name.starts_with(start)) {
+    if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|prefix| name.starts_with(prefix))
+    {
         Treatment::Kept
     } else if (primary == Some(name) && !is_like_vlan)
         || name
@@ -203,22 +204,24 @@ fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
 }
 
 /// The new text of a file of ifupdown, and its changes.
-fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String>) {
+fn adapted_interfaces(original: &str, primary: Option<&str>) -> (String, Vec<String>) {
     let mut text = String::new();
     let mut changes = Vec::new();
     let mut treatment = Treatment::Kept;
-    for line in before.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
-        let kept = format!("{line}\n");
+    for line in original.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
+        let unchanged_line = format!("{line}\n");
         text.push_str(&match *words_of(line) {
-            [] => kept,
-            [start @ ("iface" | "mapping"), name, ref rest @ ..] => {
-                treatment = if start == "iface" {
+            [] => unchanged_line,
+            [keyword @ ("iface" | "mapping"), name, ref rest @ ..] => {
+                treatment = if keyword == "iface" {
                     treatment_of(name, primary)
                 } else {
                     Treatment::Removed
                 };
                 match (treatment, rest) {
-                    (Treatment::Kept, _) | (Treatment::Manual, [] | [_, "manual", ..]) => kept,
+                    (Treatment::Kept, _) | (Treatment::Manual, [] | [_, "manual", ..]) => {
+                        unchanged_line
+                    }
                     (Treatment::Manual, [family, ..]) => {
                         changes.push(format!("Palisade sets the addresses of {name} ({family})"));
                         format!("{}iface {name} {family} manual\n", commented(line))
@@ -229,26 +232,28 @@ fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<Strin
                     }
                 }
             }
-            [start, ref names @ ..]
-                if start == "auto" || start == "rename" || start.starts_with("allow-") =>
+            [keyword, ref names @ ..]
+                if keyword == "auto" || keyword == "rename" || keyword.starts_with("allow-") =>
             {
-                match adapted_list(start, names, primary) {
+                match adapted_list(keyword, names, primary) {
                     Some(lines) => {
                         changes.push(format!("set aside the line `{}`", line.trim()));
                         commented(line) + &lines
                     }
-                    None => kept,
+                    None => unchanged_line,
                 }
             }
-            [start, ..] if treatment == Treatment::Kept || start.starts_with("source") => kept,
-            [start, ..]
-                if treatment == Treatment::Manual
-                    && (COMMANDS.contains(&start) || start == "mtu") =>
-            {
-                kept
+            [keyword, ..] if treatment == Treatment::Kept || keyword.starts_with("source") => {
+                unchanged_line
             }
-            [start, ..] => {
-                if COMMANDS.contains(&start) {
+            [keyword, ..]
+                if treatment == Treatment::Manual
+                    && (COMMANDS.contains(&keyword) || keyword == "mtu") =>
+            {
+                unchanged_line
+            }
+            [keyword, ..] => {
+                if COMMANDS.contains(&keyword) {
                     changes.push(format!("NO LONGER RUNS `{}`", line.trim()));
                 } else if changes.is_empty() {
                     changes.push("set aside the options of an interface".to_owned());
@@ -261,18 +266,19 @@ fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<Strin
 }
 
 /// The lines that replace a list of interfaces such as `auto lo ens18`; `None` if it stays.
-fn adapted_list(start: &str, names: &[&str], primary: Option<&str>) -> Option<String> {
-    let mut left = names.to_vec();
-    left.retain(|name| start != "rename" && treatment_of(name, primary) != Treatment::Removed);
+fn adapted_list(keyword: &str, names: &[&str], primary: Option<&str>) -> Option<String> {
+    let mut remaining = names.to_vec();
+    remaining
+        .retain(|name| keyword != "rename" && treatment_of(name, primary) != Treatment::Removed);
     // A container has no hotplug events, so the commands of such a NIC, such as a firewall's, would
     // not run.
-    let plugged = primary.filter(|name| start == "allow-hotplug" && left.contains(name));
-    left.retain(|name| Some(*name) != plugged);
-    let rest = (!left.is_empty()).then(|| format!("{start} {}\n", left.join(" ")));
+    let hotplug_nic = primary.filter(|name| keyword == "allow-hotplug" && remaining.contains(name));
+    remaining.retain(|name| Some(*name) != hotplug_nic);
+    let rest = (!remaining.is_empty()).then(|| format!("{keyword} {}\n", remaining.join(" ")));
     let lines = rest
         .into_iter()
-        .chain(plugged.map(|name| format!("auto {name}\n")));
-    (left.len() != names.len()).then(|| lines.collect())
+        .chain(hotplug_nic.map(|name| format!("auto {name}\n")));
+    (remaining.len() != names.len()).then(|| lines.collect())
 }
 
 #[cfg(test)]

@@ -56,8 +56,8 @@ impl<'a> Incoming<'a> {
         }
         let decoder =
             Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).failed_to("start zstd")?);
-        let plain: Box<dyn Read> = Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder));
-        let mut archive = Reader::new(plain, EndProof::Marked);
+        let decompressed: Box<dyn Read> = Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder));
+        let mut archive = Reader::new(decompressed, EndProof::Marked);
         Ok(Self {
             manifest: read_manifest(&mut archive)?,
             archive,
@@ -182,8 +182,8 @@ impl<'a> Incoming<'a> {
 }
 
 /// Reads an unpacked archive as an import does, and returns the paths that it would write.
-pub(crate) fn paths_in(plain: &[u8]) -> Result<Vec<PathBuf>, Problem> {
-    let mut archive = Reader::new(plain, EndProof::Marked);
+pub(crate) fn paths_in(decompressed: &[u8]) -> Result<Vec<PathBuf>, Problem> {
+    let mut archive = Reader::new(decompressed, EndProof::Marked);
     let mut paths = Vec::new();
     read_manifest(&mut archive)?;
     while let Some(entry) = archive.next_entry().map_err(unreadable)? {

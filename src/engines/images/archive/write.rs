@@ -34,14 +34,15 @@ pub(crate) fn write(
     out: impl Write + Send,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let (packed, mut pipe) = io::pipe().failed_to("make a pipe")?;
-    let _stays_smaller = rustix::pipe::fcntl_setpipe_size(&pipe, PIPE_BYTES);
+    let (pipe_reader, mut pipe) = io::pipe().failed_to("make a pipe")?;
+    // If this fails, the pipe keeps its default size, which is only slower.
+    let _ = rustix::pipe::fcntl_setpipe_size(&pipe, PIPE_BYTES);
     let compress = move || {
         let mut encoder =
             zstd::Encoder::new(BufWriter::with_capacity(MAX_BODY, out), COMPRESSION_LEVEL)?;
         encoder.include_checksum(true)?;
         io::copy(
-            &mut BufReader::with_capacity(BUFFER_BYTES, packed),
+            &mut BufReader::with_capacity(BUFFER_BYTES, pipe_reader),
             &mut encoder,
         )
         .map(|_| encoder)

@@ -64,14 +64,14 @@ impl Archive {
 
     /// A number that changes whenever [`Self::unpack`] would write other files.
     pub(in crate::images) fn fingerprint(&self) -> Result<u64, Problem> {
-        let found = self
+        let metadata = self
             .file
             .metadata()
             .failed_to("examine the template's archive")?;
         let mut hasher = DefaultHasher::new();
         (
-            found.len(),
-            found.modified().ok(),
+            metadata.len(),
+            metadata.modified().ok(),
             env!("CARGO_PKG_VERSION"),
         )
             .hash(&mut hasher);
@@ -92,7 +92,7 @@ impl Archive {
 
 fn is_fresh(archive: &Path) -> bool {
     let age = fs::metadata(archive)
-        .and_then(|found| found.modified())
+        .and_then(|metadata| metadata.modified())
         .ok()
         .and_then(|at| at.elapsed().ok());
     age.is_some_and(|age| age <= CACHE_LIFETIME)
@@ -144,8 +144,9 @@ fn bootstrap(
         .arg(system.package_list())
         .arg(&draft);
     let built = program::run(&mut command, context).and_then(|_| {
-        let kept = File::open(&draft).and_then(|file| file.sync_all());
-        kept.and_then(|()| fs::rename(&draft, archive))
+        let synced = File::open(&draft).and_then(|file| file.sync_all());
+        synced
+            .and_then(|()| fs::rename(&draft, archive))
             .failed_to("keep the template's archive")
     });
     built.and(records::remove(scratch).failed_to("remove what built the template"))

@@ -218,24 +218,24 @@ pub(super) fn check_accounts(template: &str, accounts: &[SipAccount]) -> Result<
     }
     let mut numbers = BTreeSet::from([ECHO_NUMBER]);
     for SipAccount { number, password } in accounts {
-        let shown = quoted(number);
+        let quoted_number = quoted(number);
         if !(1..=MAX_DIGITS).contains(&number.len())
             || !number.bytes().all(|byte| byte.is_ascii_digit())
         {
             return Err(invalid(format!(
-                "{shown} is no account number; use 1 to {MAX_DIGITS} digits, such as 100"
+                "{quoted_number} is no account number; use 1 to {MAX_DIGITS} digits, such as 100"
             )));
         }
         if !numbers.insert(number) {
             return Err(invalid(format!(
-                "the number {shown} belongs to another account or to the echo"
+                "the number {quoted_number} belongs to another account or to the echo"
             )));
         }
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
         if !PASSWORD_LENGTHS.contains(&password.0.len()) || !password.0.bytes().all(is_allowed) {
-            let (fewest, most) = PASSWORD_LENGTHS.into_inner();
+            let (min_length, max_length) = PASSWORD_LENGTHS.into_inner();
             return Err(invalid(format!(
-                "the password of the account {shown} must have {fewest} to {most} letters, digits and hyphens"
+                "the password of the account {quoted_number} must have {min_length} to {max_length} letters, digits and hyphens"
             )));
         }
     }
@@ -280,7 +280,7 @@ mod tests {
             check(&[("100", "Kx7-100-vQ"), ("101", "Kx7-101-vQ")]),
             Ok(())
         );
-        for (accounts, words) in [
+        for (accounts, expected) in [
             (&[][..], "needs 1 to 1000 accounts"),
             (&[("100]\n[x", "Kx7-100-vQ")], "is no account number"),
             (&[("", "Kx7-100-vQ")], "'' is no account number"),
@@ -294,7 +294,7 @@ mod tests {
         ] {
             let detail = check(accounts).unwrap_err();
             assert!(
-                detail.contains(words) && !detail.contains("Kx7"),
+                detail.contains(expected) && !detail.contains("Kx7"),
                 "{detail}"
             );
         }

@@ -61,9 +61,9 @@ pub(in crate::images) fn keep_addresses(root: &Root) -> Result<(), Problem> {
 }
 
 fn has_systemd_program(root: &Root, name: &str) -> bool {
-    let has = |folder: &str| {
+    let is_in_folder = |folder: &str| {
         root.find(&Path::new(folder).join(name), OFlags::empty())
             .is_ok()
     };
-    has("usr/lib/systemd") || has("lib/systemd")
+    is_in_folder("usr/lib/systemd") || is_in_folder("lib/systemd")
 }

@@ -64,7 +64,7 @@ impl Image {
     /// Returns the image's launch settings. `root` holds its unpacked files.
     pub(super) fn launch(self, root: &Root) -> Result<Launch, Problem> {
         let config = self.config.unwrap_or_default();
-        let given = |text: Option<String>| text.filter(|text| !text.is_empty());
+        let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
         let mut launch = Launch {
             command: config
                 .entrypoint
@@ -73,8 +73,8 @@ impl Image {
                 .flatten()
                 .collect(),
             environment: config.env.unwrap_or_default(),
-            directory: given(config.working_dir),
-            stop_signal: given(config.stop_signal)
+            directory: non_empty(config.working_dir),
+            stop_signal: non_empty(config.stop_signal)
                 .as_deref()
                 .map(parse_signal)
                 .transpose()?,
@@ -82,7 +82,7 @@ impl Image {
         };
         set_user(
             &mut launch,
-            given(config.user).as_deref().unwrap_or("0"),
+            non_empty(config.user).as_deref().unwrap_or("0"),
             &Accounts::of_image(root),
         )?;
         Ok(launch)

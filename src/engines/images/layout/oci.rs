@@ -43,20 +43,20 @@ impl Layout<'_> {
         )?;
         let mut tag = self.source.tag;
         for _ in 0..MAX_NESTING {
-            let mut listed = listing.manifests.unwrap_or_default();
-            listed.retain(|descriptor| {
+            let mut descriptors = listing.manifests.unwrap_or_default();
+            descriptors.retain(|descriptor| {
                 descriptor
                     .platform
                     .as_ref()
                     .is_none_or(Platform::matches_host)
             });
-            if listed.is_empty() {
+            if descriptors.is_empty() {
                 return Err(invalid(format!(
                     "the layout has no image for linux/{}",
                     architecture()
                 )));
             }
-            let candidates: Vec<_> = listed
+            let candidates: Vec<_> = descriptors
                 .iter()
                 .map(|descriptor| (descriptor.digest.as_str(), descriptor.names()))
                 .collect();

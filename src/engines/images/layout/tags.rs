@@ -18,19 +18,19 @@ pub(super) fn choose<'a>(
     candidates: &[Candidate<'a>],
     tag: Option<&str>,
 ) -> Result<&'a str, Problem> {
-    let having = |matches: &dyn Fn(&str) -> bool| -> BTreeSet<&'a str> {
-        let found = candidates
+    let identities_matching = |matches: &dyn Fn(&str) -> bool| -> BTreeSet<&'a str> {
+        let matching = candidates
             .iter()
             .filter(|(_, names)| names.iter().any(|name| matches(name)));
-        found.map(|(identity, _)| *identity).collect()
+        matching.map(|(identity, _)| *identity).collect()
     };
-    let found = match tag {
+    let matching = match tag {
         None => candidates.iter().map(|(identity, _)| *identity).collect(),
-        Some(tag) => Some(having(&|name| name == tag))
+        Some(tag) => Some(identities_matching(&|name| name == tag))
             .filter(|exact| !exact.is_empty())
-            .unwrap_or_else(|| having(&|name| is_short_for(tag, name))),
+            .unwrap_or_else(|| identities_matching(&|name| is_short_for(tag, name))),
     };
-    let problem = match (found.first(), found.len(), tag) {
+    let problem = match (matching.first(), matching.len(), tag) {
         (Some(only), 1, _) => return Ok(only),
         (_, count, None) => format!("the path holds {count} images"),
         (_, 0, Some(tag)) => format!("no image there has the tag {}", quoted(tag)),
@@ -52,13 +52,13 @@ pub(super) fn choose<'a>(
         .copied()
         .collect::<Vec<_>>()
         .join(", ");
-    let more = if names.len() > MAX_LISTED_TAGS {
+    let ellipsis = if names.len() > MAX_LISTED_TAGS {
         ", …"
     } else {
         ""
     };
     Err(invalid(format!(
-        "{problem}; choose one as in PATH:{first}. The tags are {listed}{more}"
+        "{problem}; choose one as in PATH:{first}. The tags are {listed}{ellipsis}"
     )))
 }
 

@@ -257,7 +257,7 @@ impl<R: Read> Reader<R> {
     /// Reads the map of a sparse file in the PAX form 1.0: lines with the number of extents, and
     /// with the offset and the length of each. The file's data begins with the next block.
     fn read_map_in_data(&mut self) -> io::Result<Vec<u64>> {
-        let before = self.unread;
+        let unread_before = self.unread;
         let count = self.read_number_line()?;
         if count > MAX_EXTENTS as u64 {
             return Err(damaged_map());
@@ -265,7 +265,7 @@ impl<R: Read> Reader<R> {
         let map = (0..2 * count)
             .map(|_| self.read_number_line())
             .collect::<io::Result<_>>()?;
-        let padding = padding_after(before - self.unread);
+        let padding = padding_after(unread_before - self.unread);
         io::copy(&mut self.by_ref().take(padding), &mut io::sink())?;
         Ok(map)
     }
@@ -303,7 +303,7 @@ fn has_right_checksum(header: &Header) -> bool {
     recomputed.set_cksum();
     header
         .cksum()
-        .is_ok_and(|stored| recomputed.cksum().is_ok_and(|right| right == stored))
+        .is_ok_and(|stored| recomputed.cksum().is_ok_and(|computed| computed == stored))
 }
 
 fn cut_short() -> io::Error {

@@ -173,7 +173,7 @@ fn records_of(entry: &Entry) -> Vec<u8> {
         if let Some((_, text)) = entry
             .text_acls
             .iter()
-            .find(|(text_acl, _)| *text_acl == name)
+            .find(|(acl_name, _)| *acl_name == name)
         {
             add_record(&mut records, key, text.as_bytes());
         }

@@ -104,11 +104,12 @@ impl Answers {
         if let Some(macs) = bytes.get_mut(..2 * MAC_BYTES) {
             macs.rotate_left(MAC_BYTES);
         }
-        let taken = u32::try_from(tcp.payload().len()).ok()? + u32::from(tcp.syn() || tcp.fin());
+        let acknowledged_bytes =
+            u32::try_from(tcp.payload().len()).ok()? + u32::from(tcp.syn() || tcp.fin());
         let segment = |number| {
             builder
                 .tcp(PORT, tcp.source_port(), number, WINDOW)
-                .ack(tcp.sequence_number().wrapping_add(taken))
+                .ack(tcp.sequence_number().wrapping_add(acknowledged_bytes))
         };
         match reply {
             Reply::Accept(number) => segment(number).syn().write(&mut bytes, &[]),
@@ -124,8 +125,9 @@ impl Answers {
                     };
                     Some(TcpOptionElement::Timestamp(ours, theirs))
                 });
-                let last = segment(tcp.acknowledgment_number()).psh().fin();
-                last.options(echo.as_slice())
+                let final_segment = segment(tcp.acknowledgment_number()).psh().fin();
+                final_segment
+                    .options(echo.as_slice())
                     .ok()?
                     .write(&mut bytes, text.as_bytes())
             }
@@ -142,7 +144,7 @@ impl Answers {
             ends,
             tcp.source_port(),
         ));
-        let first = flow as u32;
+        let initial_sequence = flow as u32;
         if tcp.rst() || tcp.syn() == tcp.ack() {
             return None;
         } else if tcp.syn() {
@@ -153,21 +155,22 @@ impl Answers {
                 .syns
                 .entry(flow ^ u64::from(tcp.sequence_number()))
                 .or_insert(now);
-            return (now.saturating_sub(seen_at) >= REPEATED_AFTER).then_some(Reply::Accept(first));
+            return (now.saturating_sub(seen_at) >= REPEATED_AFTER)
+                .then_some(Reply::Accept(initial_sequence));
         }
-        let asked = tcp
+        let requested_path = tcp
             .payload()
             .strip_prefix(PATH.as_bytes())
             .unwrap_or_default();
-        let is_asked = |(token, _): (&str, &str)| {
-            asked
+        let is_requested = |(token, _): (&str, &str)| {
+            requested_path
                 .strip_prefix(token.as_bytes())
                 .is_some_and(|rest| rest.starts_with(b" "))
         };
         if let Some(body) = self
             .all
             .iter()
-            .find(|answer| answer.split_once('.').is_some_and(is_asked))
+            .find(|answer| answer.split_once('.').is_some_and(is_requested))
         {
             let head = format!(
                 "HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close",
@@ -176,8 +179,9 @@ impl Answers {
             return Some(Reply::Respond(format!("{head}\r\n\r\n{body}")));
         }
         // Reset any other client that the host has accepted in place of a closed port.
-        (tcp.acknowledgment_number() == first.wrapping_add(1) && !tcp.payload().is_empty())
-            .then_some(Reply::Reset)
+        (tcp.acknowledgment_number() == initial_sequence.wrapping_add(1)
+            && !tcp.payload().is_empty())
+        .then_some(Reply::Reset)
     }
 }
 
@@ -197,15 +201,15 @@ mod tests {
         )
     }
 
-    /// A SYN, or else a request that acknowledges `taken`.
-    fn frame(to: [u8; 4], taken: Option<u32>, request: &str) -> Vec<u8> {
+    /// A SYN, or else a request that acknowledges `ack_number`.
+    fn frame(to: [u8; 4], ack_number: Option<u32>, request: &str) -> Vec<u8> {
         let link =
             PacketBuilder::ethernet2([2; 6], [4; 6]).single_vlan(VlanId::try_new(7).unwrap());
         let segment = link
             .ipv4([203, 0, 113, 80], to, 50)
             .tcp(40_000, 80, 1_000, 500);
         let mut bytes = Vec::new();
-        match taken {
+        match ack_number {
             Some(number) => segment
                 .ack(number)
                 .write(&mut bytes, request.as_bytes())
@@ -257,7 +261,7 @@ mod tests {
         );
         let (accepted, _) = read(&answers.reply(&syn, true, LATER).unwrap());
         assert!(accepted.syn && accepted.acknowledgment_number == 1_001);
-        let page = |taken| frame(SERVER, Some(taken), "GET / HTTP/1.1");
+        let page = |ack_number| frame(SERVER, Some(ack_number), "GET / HTTP/1.1");
         assert!(
             read(
                 &answers

@@ -33,8 +33,8 @@ pub(crate) fn network_number(name: &str) -> u64 {
 /// Converts bytes to words without reordering, since the kernel compares them with those of a
 /// frame.
 const fn words(bytes: [u8; 16]) -> [u64; 2] {
-    let all = u128::from_le_bytes(bytes);
-    [all as u64, (all >> 64) as u64]
+    let number = u128::from_le_bytes(bytes);
+    [number as u64, (number >> 64) as u64]
 }
 
 const fn bytes([low, high]: [u64; 2]) -> [u8; 16] {
@@ -59,17 +59,20 @@ impl Classifier {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
             IpAddr::V6(address) => *address,
         };
-        let [a, b] = words(server.get());
-        let [c, d] = words(mapped.octets());
-        let _has_one_already = self.seen.insert([a, b], [0; 4], BPF_NOEXIST);
+        let [server_low, server_high] = words(server.get());
+        let [address_low, address_high] = words(mapped.octets());
+        // Fails if the server has an entry already, which must stay.
+        let _ = self
+            .seen
+            .insert([server_low, server_high], [0; 4], BPF_NOEXIST);
         let entry = [
-            a,
-            b,
+            server_low,
+            server_high,
             epoch.get(),
             self.kernel_time(*confirmed_at),
             network_number(network),
-            c,
-            d,
+            address_low,
+            address_high,
         ];
         self.fences
             .insert(port, entry, flags)
@@ -78,12 +81,13 @@ impl Classifier {
 
     /// Removes the kernel's entries for the servers that `is_fenced` rejects.
     pub(crate) fn keep_fenced(&mut self, is_fenced: impl Fn(ServerId) -> bool) {
-        let all = Vec::from_iter(self.seen.keys().map_while(Result::ok));
-        for server in all
+        let servers = Vec::from_iter(self.seen.keys().map_while(Result::ok));
+        for server in servers
             .into_iter()
             .filter(|server| !is_fenced(ServerId::new(bytes(*server))))
         {
-            let _had_none = (self.seen.remove(&server), self.kept.remove(&server));
+            // These fail only if the server has no such entry.
+            let _ = (self.seen.remove(&server), self.kept.remove(&server));
         }
     }
 
@@ -93,9 +97,21 @@ impl Classifier {
     }
 
     pub(crate) fn fenced_port(&self, port: u32) -> Option<FencedPort> {
-        let [a, b, epoch, confirmed_at, network, c, d] = self.fences.get(&port, 0).ok()?;
-        let [seen_at, claimed_at, asked_since, asked_at] = self.seen.get(&[a, b], 0).ok()?;
-        let [kept_at, kept_epoch] = self.kept.get(&[a, b], 0).unwrap_or_default();
+        let [
+            server_low,
+            server_high,
+            epoch,
+            confirmed_at,
+            network,
+            address_low,
+            address_high,
+        ] = self.fences.get(&port, 0).ok()?;
+        let [seen_at, claimed_at, asked_since, asked_at] =
+            self.seen.get(&[server_low, server_high], 0).ok()?;
+        let [kept_at, kept_epoch] = self
+            .kept
+            .get(&[server_low, server_high], 0)
+            .unwrap_or_default();
         let time = |nanos: u64| match nanos {
             0 => Duration::ZERO,
             _ => Duration::from_nanos(
@@ -109,9 +125,9 @@ impl Classifier {
             asked_since: time(asked_since),
             asked_at: time(asked_at),
         };
-        let address = Ipv6Addr::from(bytes([c, d])).to_canonical();
+        let address = Ipv6Addr::from(bytes([address_low, address_high])).to_canonical();
         Some(FencedPort {
-            server: ServerId::new(bytes([a, b])),
+            server: ServerId::new(bytes([server_low, server_high])),
             network,
             address,
             gate,
@@ -127,10 +143,10 @@ impl Classifier {
         epoch: Epoch,
     ) -> io::Result<()> {
         let server = words(server_id.get());
-        let [before, known] = self.kept.get(&server, 0).unwrap_or_default();
-        let renewed_at = renewed_at.map_or(before, |at| before.max(self.kernel_time(at)));
+        let [kept_at, kept_epoch] = self.kept.get(&server, 0).unwrap_or_default();
+        let renewed_at = renewed_at.map_or(kept_at, |at| kept_at.max(self.kernel_time(at)));
         self.kept
-            .insert(server, [renewed_at, known.max(epoch.get())], 0)
+            .insert(server, [renewed_at, kept_epoch.max(epoch.get())], 0)
             .map_err(io::Error::other)
     }
 
@@ -158,7 +174,8 @@ impl Classifier {
                 .map_while(Result::ok)
                 .filter(|network| !is_kept(*network)),
         ) {
-            let _has_gone = self.gateways.remove(&network);
+            // Fails only if the entry is gone already.
+            let _ = self.gateways.remove(&network);
         }
     }
 }

@@ -40,25 +40,27 @@ impl<'a> Access<'a> {
         let mut open = reach
             .and_then(|reach| reach.networks.clone())
             .unwrap_or_default();
-        for other_network in settings.addresses() {
-            open.push(other_network.trunc());
+        for server_address in settings.addresses() {
+            open.push(server_address.trunc());
             open.extend(
                 private
                     .iter()
-                    .filter(|network| network.contains(&other_network.addr())),
+                    .filter(|network| network.contains(&server_address.addr())),
             );
         }
         let reaches_console = reach.is_some_and(|reach| reach.console);
         let is_unplugged = isolation.unplugged.contains(&server_id);
-        let admitted = isolation
+        let inbound_entry = isolation
             .inbound
             .servers
             .iter()
             .find(|server| server.server == server_id);
-        let own_sip_ports = admitted.into_iter().flat_map(|server| &server.sip_ports);
+        let own_sip_ports = inbound_entry
+            .into_iter()
+            .flat_map(|server| &server.sip_ports);
         let sip_ports =
             with_usual_sip_ports(own_sip_ports.chain(&isolation.inbound.sip_ports).copied());
-        let phones = admitted
+        let phones = inbound_entry
             .map(|server| server.phones.as_slice())
             .unwrap_or_default();
         let open = IpNet::aggregate(&open);

@@ -61,9 +61,9 @@ pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
 /// The `tc` commands that give a device its two queues. Each queue may borrow the other's unused
 /// bandwidth.
 fn queues(device: &str, mbps: u32) -> Vec<String> {
-    let (per_mbps, least) = QUEUE_BYTES_PER_MBPS_AND_MIN;
+    let (per_mbps, min_queue_bytes) = QUEUE_BYTES_PER_MBPS_AND_MIN;
     let burst = (mbps * BURST_BYTES_PER_MBPS).max(MIN_BURST_BYTES);
-    let length = (mbps * per_mbps).max(least);
+    let queue_bytes = (mbps * per_mbps).max(min_queue_bytes);
     let bucket = format!("ceil {mbps}mbit burst {burst} cburst {burst} quantum {MIN_BURST_BYTES}");
     let mut lines = vec![
         format!("qdisc add dev {device} root handle 1: htb default 3"),
@@ -75,7 +75,7 @@ fn queues(device: &str, mbps: u32) -> Vec<String> {
             "class add dev {device} parent 1:1 classid 1:{class} htb {rate} {bucket}"
         ));
         lines.push(format!(
-            "qdisc add dev {device} parent 1:{class} bfifo limit {length}"
+            "qdisc add dev {device} parent 1:{class} bfifo limit {queue_bytes}"
         ));
     }
     lines.extend(VOICE.map(|rule| format!("filter add dev {device} parent 1: {rule} flowid 1:2")));
@@ -122,7 +122,8 @@ pub(super) fn lift(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), 
         return Ok(());
     };
     let mut delete = program::command("tc");
-    let _a_new_port_has_none = program::run(
+    // Fails for a new port, which has no qdisc.
+    let _ = program::run(
         delete.args(["qdisc", "delete", "dev", port, "root"]),
         &CallContext::default(),
     );

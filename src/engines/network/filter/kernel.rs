@@ -20,7 +20,7 @@ const EGRESS_SINCE: [u32; 2] = [5, 16];
 pub(crate) fn table(tag: &str) -> Table {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let version = release
-        .split(|digit: char| !digit.is_ascii_digit())
+        .split(|character: char| !character.is_ascii_digit())
         .map_while(|part| part.parse::<u32>().ok());
     Table {
         name: format!("palisade_ports_{tag}"),
@@ -99,30 +99,30 @@ impl Kernel {
     /// still exists keeps its rules, whatever has become of its server.
     pub(crate) fn remove_others(&self, wanted: &BTreeSet<NicId>) -> Result<(), Problem> {
         let exists = |port: &str| ports::named(&self.links, port).is_some();
-        let mut others: BTreeMap<NicId, Vec<String>> = BTreeMap::new();
+        let mut stale_chains: BTreeMap<NicId, Vec<String>> = BTreeMap::new();
         for name in self.chains.keys() {
             if let Some(id) = NicId::of_chain(name).filter(|id| !wanted.contains(id)) {
-                others.entry(id).or_default().push(name.clone());
+                stale_chains.entry(id).or_default().push(name.clone());
             }
         }
-        others.retain(|id, _| {
+        stale_chains.retain(|id, _| {
             self.chains
                 .get(&id.name("sent"))
                 .is_none_or(|chain| !exists(&chain.device))
         });
         nftables::run(&String::from_iter(
-            others
+            stale_chains
                 .iter()
                 .map(|(id, chains)| rules::removal(&self.table, id, chains)),
         ))?;
         let queues: BTreeSet<_> = wanted.iter().map(NicId::queue).collect();
-        let is_left = |link: &&Link| {
+        let is_stale_queue = |link: &&Link| {
             bandwidth::port_of(link, &self.table).is_some_and(|port| !exists(port))
                 && !queues.contains(&link.name)
         };
         self.links
             .iter()
-            .filter(is_left)
+            .filter(is_stale_queue)
             .try_for_each(ports::remove)
     }
 

@@ -39,18 +39,18 @@ impl<'a> Noticed<'a> {
         settings: &Settings,
         access: &Access<'_>,
     ) -> io::Result<Vec<Filtered>> {
-        let mut met = BTreeSet::new();
+        let mut caught = BTreeSet::new();
         for nic in &settings.nics {
             let id = NicId::of(folder, nic.number);
             if self.keys.contains(&id.key()) {
-                met.extend(
+                caught.extend(
                     self.of_nic(&id, access)?
                         .into_iter()
                         .filter(|packet| still_counts(*packet, nic, settings, access)),
                 );
             }
         }
-        Ok(some_of_each_kind(&met))
+        Ok(some_of_each_kind(&caught))
     }
 
     fn of_nic(&self, id: &NicId, access: &Access<'_>) -> io::Result<Vec<Filtered>> {
@@ -68,23 +68,23 @@ impl<'a> Noticed<'a> {
             ("closed4", |key| address(key).map(Filtered::ClosedNetwork)),
             ("closed6", |key| address(key).map(Filtered::ClosedNetwork)),
         ];
-        let mut met = Vec::new();
+        let mut caught = Vec::new();
         for (set, parse) in sets {
-            met.extend(
+            caught.extend(
                 nftables::elements(self.table, &id.name(set))?
                     .iter()
                     .filter_map(|key| parse(key)),
             );
         }
         // One set holds both kinds of ports.
-        for packet in &mut met {
+        for packet in &mut caught {
             if let Filtered::PeerPort(port) = *packet
                 && !access.isolation.peer_ports.contains(&port)
             {
                 *packet = Filtered::ConsolePort(port);
             }
         }
-        Ok(met)
+        Ok(caught)
     }
 }
 
@@ -117,16 +117,17 @@ fn still_counts(
 }
 
 /// Shortens a report so that many packets of one kind do not crowd out the other kinds.
-fn some_of_each_kind(met: &BTreeSet<Filtered>) -> Vec<Filtered> {
-    let mut all: Vec<_> = met.iter().copied().collect();
-    all.sort_by_cached_key(|packet| {
-        met.range(..*packet)
+fn some_of_each_kind(caught: &BTreeSet<Filtered>) -> Vec<Filtered> {
+    let mut packets: Vec<_> = caught.iter().copied().collect();
+    packets.sort_by_cached_key(|packet| {
+        caught
+            .range(..*packet)
             .filter(|other| other.name() == packet.name())
             .count()
     });
-    all.truncate(PacketsFiltered::MAX);
-    all.sort();
-    all
+    packets.truncate(PacketsFiltered::MAX);
+    packets.sort();
+    packets
 }
 
 pub(super) fn mark(key: &[u8]) -> Option<u32> {

@@ -134,16 +134,16 @@ impl PortRules {
         let pass = settings.mbps.map_or("accept".to_owned(), |_| {
             format!("fwd to \"{}\"", id.queue())
         });
-        let mut words = vec![
+        let mut placeholders = vec![
             ("$FAST_PATH", fast_path::sent(nic, access).join("\n")),
             ("$PASS", pass),
             ("$SHARED_SETS", shared_sets(&Default::default())),
             ("$KEY", id.key().to_string()),
             ("$TO_TRUNKS", to_trunks.to_owned()),
         ];
-        words.extend(source_words(nic, settings));
-        words.extend(access_words(settings.mode, access));
-        let with = |inbound: Additions, fallback: Option<Box<Self>>| {
+        placeholders.extend(source_words(nic, settings));
+        placeholders.extend(access_words(settings.mode, access));
+        let build = |inbound: Additions, fallback: Option<Box<Self>>| {
             let received = received_chain(nic, settings, access, &inbound);
             let received = if table.has_egress { received } else { None };
             let mut hooked = vec![id.name("sent")];
@@ -154,7 +154,7 @@ impl PortRules {
                 .replace("$EARLY_NOTES", inbound.notes)
                 .replace("$LATE_NOTES", inbound.late_notes)
                 .replace("$RECEIVED", &received.unwrap_or_default());
-            let text = fill(&template, &table.name, &id, words.clone());
+            let text = fill(&template, &table.name, &id, placeholders.clone());
             Self {
                 table: table.name.clone(),
                 id: id.clone(),
@@ -167,13 +167,16 @@ impl PortRules {
                 fallback,
             }
         };
-        let plain = with(Additions::default(), None);
+        let without_inbound = build(Additions::default(), None);
         let ports = if table.has_egress {
             &settings.ports
         } else {
             InboundPorts::OPEN
         };
-        with(Additions::new(ports, access), Some(Box::new(plain)))
+        build(
+            Additions::new(ports, access),
+            Some(Box::new(without_inbound)),
+        )
     }
 
     /// These rules without those for inbound ports.
@@ -198,8 +201,12 @@ impl PortRules {
         let chains = parts("chain")
             .filter(|part| *part != "sent")
             .map(|part| self.id.name(part));
-        let called = chains.filter(|name| self.text.contains(&format!("chain {name} ")));
-        let emptied = for_each(&["add", "flush"], &self.table, &Vec::from_iter(called));
+        let called_chains = chains.filter(|name| self.text.contains(&format!("chain {name} ")));
+        let emptied = for_each(
+            &["add", "flush"],
+            &self.table,
+            &Vec::from_iter(called_chains),
+        );
         let text = self
             .text
             .replace("$STAMP", &self.stamp)
@@ -324,7 +331,7 @@ fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
 /// The template's placeholders and values for what the NIC may send.
 fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, String)> {
     let sources = settings.sources(nic);
-    let of = |family: Family| sources.iter().filter(move |range| family.has(**range));
+    let sources_of = |family: Family| sources.iter().filter(move |range| family.has(**range));
     let raw_range =
         |range: &IpNet| match (raw_address(range.network()), raw_address(range.broadcast())) {
             (first, last) if first == last => first,
@@ -338,12 +345,13 @@ fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, St
         ("$MACS", list(macs).unwrap_or_default()),
         (
             "$NOT_OWN4",
-            list(of(Family::V4)).map_or("0.0.0.0/0".to_owned(), |list| format!("!= {list}")),
+            list(sources_of(Family::V4))
+                .map_or("0.0.0.0/0".to_owned(), |list| format!("!= {list}")),
         ),
-        ("$OWN6", list(of(Family::V6)).unwrap_or_default()),
+        ("$OWN6", list(sources_of(Family::V6)).unwrap_or_default()),
         (
             "$RAW_OWN6",
-            list(of(Family::V6).map(raw_range)).unwrap_or_default(),
+            list(sources_of(Family::V6).map(raw_range)).unwrap_or_default(),
         ),
         (
             "$IF_FORGED",
@@ -397,15 +405,20 @@ fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, 
 }
 
 /// Replaces these placeholders in their order, and then those that are the same for all settings.
-fn fill(template: &str, table: &str, id: &NicId, mut words: Vec<(&'static str, String)>) -> String {
-    words.extend(
+fn fill(
+    template: &str,
+    table: &str,
+    id: &NicId,
+    mut placeholders: Vec<(&'static str, String)>,
+) -> String {
+    placeholders.extend(
         KINDS
             .iter()
             .enumerate()
-            .map(|(index, (word, _))| (*word, index.to_string())),
+            .map(|(index, (placeholder, _))| (*placeholder, index.to_string())),
     );
-    words.extend(inbound::fixed_words());
-    words.extend([
+    placeholders.extend(inbound::fixed_words());
+    placeholders.extend([
         ("$REPORT_SET", timed((PacketsFiltered::MAX, REPORTED_FOR))),
         ("$CALLER_SET", timed(CALLERS)),
         ("$FLOW_SET", timed(FLOWS)),
@@ -417,10 +430,12 @@ fn fill(template: &str, table: &str, id: &NicId, mut words: Vec<(&'static str, S
         .lines()
         .map(str::trim)
         .filter(|line| !line.starts_with('#'));
-    let bare = Vec::from_iter(lines).join("\n") + "\n";
-    words
+    let without_comments = Vec::from_iter(lines).join("\n") + "\n";
+    placeholders
         .iter()
-        .fold(bare, |text, (word, value)| text.replace(word, value))
+        .fold(without_comments, |text, (placeholder, value)| {
+            text.replace(placeholder, value)
+        })
 }
 
 /// The name suffixes of the template's chains or sets, depending on `kind`.

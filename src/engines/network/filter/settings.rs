@@ -131,10 +131,10 @@ impl Settings {
 
     /// Also allows the primary NIC to send with `mac`. If `is_given`, the NIC already has that
     /// address, and may use no other.
-    pub(crate) fn with_mac(mut self, mac: Mac, is_given: bool) -> Self {
+    pub(crate) fn with_mac(mut self, mac: Mac, is_assigned: bool) -> Self {
         if let Some(primary) = self.nics.first_mut() {
             primary.next_mac = mac;
-            if is_given {
+            if is_assigned {
                 primary.change_mac(mac);
             }
         }
@@ -231,7 +231,8 @@ fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<Strin
         stop,
     };
     closed.has_any().then_some(())?;
-    let always = ServerOption::always_call(options).map_or(&[][..], |countries| &countries.0);
+    let always_allowed =
+        ServerOption::always_call(options).map_or(&[][..], |countries| &countries.0);
     let prefixes = ServerOption::trunk_prefixes(options)
         .map(|set| set.0.clone())
         .unwrap_or_default();
@@ -243,19 +244,23 @@ fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<Strin
     };
     let plan = numbering::Plan::new(
         ServerOption::home_country(options).and_then(|home| home.0),
-        always,
+        always_allowed,
         format,
     );
-    let stored = |numbering::Prefix {
-                      text,
-                      digits,
-                      is_toll,
-                  }| TollPrefix {
+    let to_toll_prefix = |numbering::Prefix {
+                              text,
+                              digits,
+                              is_toll,
+                          }| TollPrefix {
         text,
         digits,
         is_toll,
     };
-    let prefixes = plan.prefixes(closed).into_iter().map(stored).collect();
+    let prefixes = plan
+        .prefixes(closed)
+        .into_iter()
+        .map(to_toll_prefix)
+        .collect();
     Some((
         prefixes,
         plan.emergency_numbers().map(str::to_owned).collect(),

@@ -52,7 +52,7 @@ pub(crate) fn read(
     folder: &Path,
     settings: &Settings,
 ) -> io::Result<Option<PortVisits>> {
-    let mut found = PortVisits {
+    let mut visits = PortVisits {
         watched_seconds: PortVisits::KEPT_SECONDS,
         ..PortVisits::default()
     };
@@ -61,40 +61,40 @@ pub(crate) fn read(
         let elements = |set: &str| nftables::timed_elements(&table.name, &id.name(set));
         let notes = elements("notes")?;
         let note = |wanted| notes.iter().find(|(key, _)| mark(key) == Some(wanted));
-        let Some((_, left)) = note(BEGUN) else {
+        let Some((_, expires_in)) = note(BEGUN) else {
             return Ok(None);
         };
-        found.watched_seconds = found
+        visits.watched_seconds = visits
             .watched_seconds
-            .min(age(BEGUN_DAYS * DAY_SECONDS, *left));
-        found.is_partial |= note(PARTIAL).is_some();
-        for record in &RECORDS {
+            .min(age(BEGUN_DAYS * DAY_SECONDS, *expires_in));
+        visits.is_partial |= note(PARTIAL).is_some();
+        for sets in &RECORDS {
             for version in [4, 6] {
-                let listed = elements(&format!("{}{version}", record.name))?;
-                found.is_partial |= record.capacity <= listed.len();
-                found.visits.extend(
-                    listed
+                let entries = elements(&format!("{}{version}", sets.name))?;
+                visits.is_partial |= sets.capacity <= entries.len();
+                visits.visits.extend(
+                    entries
                         .iter()
-                        .filter_map(|(key, left)| record.visit(key, *left)),
+                        .filter_map(|(key, expires_in)| sets.visit(key, *expires_in)),
                 );
             }
         }
     }
     // If several sets hold a visitor, its latest visit sorts first.
-    found.visits.sort();
-    found
+    visits.visits.sort();
+    visits
         .visits
         .dedup_by_key(|visit| (visit.port, visit.is_udp, visit.from, visit.is_refused));
-    Ok(Some(found))
+    Ok(Some(visits))
 }
 
 impl Record {
-    fn visit(&self, key: &[u8], left: Duration) -> Option<PortVisit> {
+    fn visit(&self, key: &[u8], expires_in: Duration) -> Option<PortVisit> {
         let (from, is_udp, port) = match address(key) {
             Some(from) => (from, true, TFTP),
             None => parts_of(key)?,
         };
-        let seconds_ago = age(self.kept_seconds, left);
+        let seconds_ago = age(self.kept_seconds, expires_in);
         Some(PortVisit {
             port,
             is_udp,
@@ -116,7 +116,7 @@ fn parts_of(key: &[u8]) -> Option<(IpAddr, bool, u16)> {
 }
 
 /// The seconds since an element was last updated.
-fn age(kept_seconds: u32, left: Duration) -> u32 {
-    let age = Duration::from_secs(kept_seconds.into()).saturating_sub(left);
+fn age(kept_seconds: u32, expires_in: Duration) -> u32 {
+    let age = Duration::from_secs(kept_seconds.into()).saturating_sub(expires_in);
     u32::try_from(age.as_secs()).unwrap_or(kept_seconds)
 }

@@ -49,7 +49,7 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
         .hep_port
         .map(|port| format!("udp dport {port} accept\n"));
     let sets = sets(family, guard, resolvers);
-    let words = [
+    let placeholders = [
         ("$SETS", declarations(&sets, true)),
         ("$SIP_PORTS", list(sip_ports).unwrap_or_default()),
         ("$ACCEPT_SIP", sip_rule("accept")),
@@ -86,18 +86,20 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
         ("$IP", family.name().to_owned()),
         ("$TABLE", table.to_owned()),
     ];
-    let emptied = String::from_iter(
+    let flush_commands = String::from_iter(
         sets.iter()
             .map(|(name, _)| format!("flush set $IP $TABLE {name}\n")),
     );
     let template = format!(
-        "table $IP $TABLE {{\n{}}}\nflush table $IP $TABLE\n{emptied}{}",
+        "table $IP $TABLE {{\n{}}}\nflush table $IP $TABLE\n{flush_commands}{}",
         declarations(&sets, false),
         include_str!("rules.nft")
     );
-    words
+    placeholders
         .iter()
-        .fold(template, |text, (word, value)| text.replace(word, value))
+        .fold(template, |text, (placeholder, value)| {
+            text.replace(placeholder, value)
+        })
 }
 
 /// The sets of addresses, each with its name.
@@ -106,7 +108,8 @@ fn sets(
     guard: &Guard,
     resolvers: &[IpAddr],
 ) -> [(&'static str, Option<String>); 6] {
-    let alone = |addresses: &[IpAddr]| Vec::from_iter(addresses.iter().copied().map(IpNet::from));
+    let as_ranges =
+        |addresses: &[IpAddr]| Vec::from_iter(addresses.iter().copied().map(IpNet::from));
     let with_nat = guard
         .networks
         .iter()
@@ -135,16 +138,19 @@ fn sets(
             ranges(family, with_nat.chain(forwarded.clone())),
         ),
         ("forwarded", ranges(family, forwarded)),
-        ("hosts", ranges(family, alone(&guard.hosts))),
-        ("closed", ranges(family, private.chain(alone(&guard.hosts)))),
-        ("resolvers", ranges(family, alone(resolvers))),
+        ("hosts", ranges(family, as_ranges(&guard.hosts))),
+        (
+            "closed",
+            ranges(family, private.chain(as_ranges(&guard.hosts))),
+        ),
+        ("resolvers", ranges(family, as_ranges(resolvers))),
     ]
 }
 
-fn declarations(sets: &[(&str, Option<String>)], are_filled: bool) -> String {
+fn declarations(sets: &[(&str, Option<String>)], with_elements: bool) -> String {
     let line = |(name, elements): &(&str, Option<String>)| match elements {
-        Some(all) if are_filled => {
-            format!("set {name} {{ type $ADDRESS; flags interval; elements = {all}; }}\n")
+        Some(elements) if with_elements => {
+            format!("set {name} {{ type $ADDRESS; flags interval; elements = {elements}; }}\n")
         }
         Some(_) | None => format!("set {name} {{ type $ADDRESS; flags interval; }}\n"),
     };
@@ -205,10 +211,14 @@ fn forwards(family: Family, guard: &Guard) -> String {
 
 /// One rule for each opening (a [`ReachRule`]) that `fits` accepts. It covers the guests of all
 /// networks that have the opening.
-fn openings(family: Family, guard: &Guard, fits: fn(ReachRule) -> bool) -> String {
+fn openings(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -> String {
     let mut guests = BTreeMap::<ReachRule, Vec<IpNet>>::new();
     for network in &guard.networks {
-        for opening in network.reaches.iter().filter(|opening| fits(**opening)) {
+        for opening in network
+            .reaches
+            .iter()
+            .filter(|opening| is_selected(**opening))
+        {
             guests
                 .entry(*opening)
                 .or_default()
@@ -252,9 +262,11 @@ fn notes(set: &str) -> String {
 }
 
 /// The ranges of one family as a set in which none overlaps another.
-fn ranges(family: Family, all: impl IntoIterator<Item = IpNet>) -> Option<String> {
+fn ranges(family: Family, networks: impl IntoIterator<Item = IpNet>) -> Option<String> {
     list(IpNet::aggregate(&Vec::from_iter(
-        all.into_iter().filter(|range| family.has(range.addr())),
+        networks
+            .into_iter()
+            .filter(|range| family.has(range.addr())),
     )))
 }
 

@@ -56,7 +56,7 @@ impl Announced {
                     .map(|to| format!("route delete {to} table {TABLE}")),
             );
         }
-        let seconds = |end: Duration| end.saturating_sub(since_boot()).as_secs().max(1);
+        let seconds_until = |end: Duration| end.saturating_sub(since_boot()).as_secs().max(1);
         let last_end = wanted
             .values()
             .filter_map(|validity| {
@@ -68,7 +68,7 @@ impl Announced {
             })
             .max();
         let has_device = ports::named(&super::links()?, LEASE_DEVICE).is_some();
-        if let Some(left) = last_end.map(seconds) {
+        if let Some(seconds_left) = last_end.map(seconds_until) {
             if !has_device {
                 lines.push(format!(
                     "link add name {LEASE_DEVICE} group {} type ifb",
@@ -76,18 +76,18 @@ impl Announced {
                 ));
             }
             lines.push(format!("link set dev {LEASE_DEVICE} up"));
-            lines.push(format!("address replace {LEASE_ADDRESS} dev {LEASE_DEVICE} scope link valid_lft {left} preferred_lft {left}"));
+            lines.push(format!("address replace {LEASE_ADDRESS} dev {LEASE_DEVICE} scope link valid_lft {seconds_left} preferred_lft {seconds_left}"));
         }
         for (address, validity) in &wanted {
-            let way = match validity {
+            let device = match validity {
                 Validity::Open(bridge) => bridge.clone(),
                 Validity::Until(end) if address.is_ipv6() => {
-                    format!("{LEASE_DEVICE} expires {}", seconds(*end))
+                    format!("{LEASE_DEVICE} expires {}", seconds_until(*end))
                 }
                 Validity::Until(_) => LEASE_DEVICE.to_owned(),
             };
             lines.push(format!(
-                "route replace {address} table {TABLE} proto static dev {way}"
+                "route replace {address} table {TABLE} proto static dev {device}"
             ));
         }
         batch("ip", &lines).map(|()| self.0 = Some((wanted, Instant::now())))

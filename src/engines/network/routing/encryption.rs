@@ -80,14 +80,14 @@ impl Encryptor {
         links: &[Link],
     ) -> (Layout, HostEncryption) {
         let obstacle = wanted.and_then(|_| self.obstacle(underlay, links));
-        let possible = if obstacle.is_none() { wanted } else { None };
-        self.problem = self.advance(possible, underlay, links).err();
+        let feasible = if obstacle.is_none() { wanted } else { None };
+        self.problem = self.advance(feasible, underlay, links).err();
         let tunnelled = wanted
             .iter()
             .flat_map(|wanted| &wanted.peers)
             .map(|peer| peer.host);
         let tunnels = tunnelled.filter(|host| underlay.peers.contains_key(host));
-        let mut seen = HostEncryption {
+        let mut report = HostEncryption {
             obstacle,
             keys: Vec::new(),
             tunnels: tunnels
@@ -97,11 +97,11 @@ impl Encryptor {
                 })
                 .collect(),
         };
-        let Some(wanted) = possible else {
-            return (Layout::default(), seen);
+        let Some(wanted) = feasible else {
+            return (Layout::default(), report);
         };
-        seen.keys = self.record.keys.iter().map(|pair| pair.key).collect();
-        (self.layout(wanted, underlay), seen)
+        report.keys = self.record.keys.iter().map(|pair| pair.key).collect();
+        (self.layout(wanted, underlay), report)
     }
 
     fn obstacle(&mut self, underlay: &Underlay, links: &[Link]) -> Option<EncryptionObstacle> {
@@ -110,7 +110,7 @@ impl Encryptor {
         }
         if !self
             .kernel
-            .is_some_and(|(has_it, at)| has_it || at.elapsed() < KERNEL_INTERVAL)
+            .is_some_and(|(has_wireguard, at)| has_wireguard || at.elapsed() < KERNEL_INTERVAL)
         {
             self.kernel = Some((wireguard::is_in_kernel(links), Instant::now()));
         }
@@ -174,15 +174,15 @@ impl Encryptor {
         let mut key_slots = BTreeMap::new();
         for peer in wanted.peers.iter().filter(|peer| !peer.keys.is_empty()) {
             let states = self.record.slot_states(peer, &answers);
-            let present = self.record.key_slots.get(&peer.host).copied();
+            let current_slot = self.record.key_slots.get(&peer.host).copied();
             let mut has_failed = false;
             // Without a network, as at a shutdown, there is no tunnel through which a peer could
             // answer.
-            let is_asked = underlay.peers.contains_key(&peer.host);
-            if is_asked
-                && states
-                    .iter()
-                    .any(|state| Some(state.key_slot) == present && state.answer == Answer::Missing)
+            let is_probed = underlay.peers.contains_key(&peer.host);
+            if is_probed
+                && states.iter().any(|state| {
+                    Some(state.key_slot) == current_slot && state.answer == Answer::Missing
+                })
             {
                 let since = unanswered_before
                     .get(&peer.host)
@@ -191,7 +191,8 @@ impl Encryptor {
                 self.unanswered_since.insert(peer.host, since);
                 has_failed = since.elapsed() >= KEY_SLOT_TIMEOUT;
             }
-            let chosen = choose_key_slot(present, has_failed, &states, peer.key_slot.is_some());
+            let chosen =
+                choose_key_slot(current_slot, has_failed, &states, peer.key_slot.is_some());
             key_slots.extend(chosen.map(|key_slot| (peer.host, key_slot)));
         }
         Ok(key_slots)
@@ -234,9 +235,10 @@ impl Record {
         };
         let next = newest.saturating_add(1);
         let is_old = now.abs_diff(self.made_at) >= ROTATION_INTERVAL.as_secs();
-        let of_peers = wanted.peers.iter().filter_map(|peer| peer.key_slot);
-        let used = BTreeSet::from_iter(self.key_slots.values().copied().chain(of_peers));
-        let is_due = (is_old || newest < wanted.generation) && !used.contains(&KeySlot::of(next));
+        let peer_slots = wanted.peers.iter().filter_map(|peer| peer.key_slot);
+        let used_slots = BTreeSet::from_iter(self.key_slots.values().copied().chain(peer_slots));
+        let is_due =
+            (is_old || newest < wanted.generation) && !used_slots.contains(&KeySlot::of(next));
         Vec::from_iter(is_due.then_some(next))
     }
 
@@ -267,7 +269,7 @@ impl Record {
 
 /// Chooses the key slot for a tunnel that now uses `present`; `None` stands for clear text.
 fn choose_key_slot(
-    present: Option<KeySlot>,
+    current_slot: Option<KeySlot>,
     has_failed: bool,
     states: &[KeySlotState],
     peer_encrypts: bool,
@@ -277,7 +279,10 @@ fn choose_key_slot(
         .filter(|state| state.answer == Answer::Fresh)
         .max_by_key(|state| state.generation);
     let best_key_slot = best.map(|state| state.key_slot);
-    let Some(used) = states.iter().find(|state| Some(state.key_slot) == present) else {
+    let Some(current_state) = states
+        .iter()
+        .find(|state| Some(state.key_slot) == current_slot)
+    else {
         // With one of the two ports closed, no rotation would ever end.
         let are_both_open = states.iter().all(|state| state.answer != Answer::Missing);
         return if are_both_open || peer_encrypts {
@@ -286,14 +291,14 @@ fn choose_key_slot(
             None
         };
     };
-    if best.is_some_and(|best| has_failed || used.generation < best.generation) {
+    if best.is_some_and(|best| has_failed || current_state.generation < best.generation) {
         return best_key_slot;
     }
     // An attacker who drops WireGuard's packets must not be able to force a return to clear text.
     if has_failed && !peer_encrypts {
         None
     } else {
-        present
+        current_slot
     }
 }
 

@@ -44,10 +44,10 @@ impl Sender {
 
     fn quotes(self, protocol: Protocol, end: ForwardEnd) -> String {
         let (address, ports) = end;
-        let (at_address, at_port) = self.fields();
-        let number = if protocol == Protocol::Tcp { 6 } else { 17 };
+        let (address_field, port_field) = self.fields();
+        let protocol_number = if protocol == Protocol::Tcp { 6 } else { 17 };
         format!(
-            "{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}",
+            "{QUOTED_PROTOCOL} {protocol_number} {address_field} {:#x} {port_field} {ports}",
             bits(address)
         )
     }
@@ -55,15 +55,15 @@ impl Sender {
     /// The rule, without its verdict, that rewrites one end of a forward to the other in the quoted
     /// packet.
     fn rewrites(self, forward: &Forward, from: ForwardEnd, to: ForwardEnd) -> String {
-        let (at_address, at_port) = self.fields();
+        let (address_field, port_field) = self.fields();
         let port = if from.1 == to.1 {
             String::new()
         } else {
-            format!("{at_port} set {}", to.1.first)
+            format!("{port_field} set {}", to.1.first)
         };
         let difference = difference((bits(from.0), from.1.first), (bits(to.0), to.1.first));
         format!(
-            "{} {at_address} set {:#x} {port} {UNUSED} set {difference}",
+            "{} {address_field} set {:#x} {port} {UNUSED} set {difference}",
             self.quotes(forward.protocol, from),
             bits(to.0)
         )
@@ -88,9 +88,9 @@ fn difference(from: QuotedEnd, to: QuotedEnd) -> u64 {
 /// A chain for each outside address, which passes its ICMP errors on to the servers. `taken` has
 /// the host's own ports.
 pub(super) fn inward(
-    held: &[&ForwardedServer],
-    taken: &[(Protocol, u16)],
-    name: impl Fn(IpAddr) -> String,
+    held_servers: &[&ForwardedServer],
+    taken_ports: &[(Protocol, u16)],
+    chain_name: impl Fn(IpAddr) -> String,
 ) -> String {
     let mut chains = BTreeMap::<_, String>::new();
     for ForwardedServer {
@@ -98,7 +98,7 @@ pub(super) fn inward(
         outside,
         is_at_host,
         ..
-    } in held
+    } in held_servers
     {
         let rules = chains.entry(outside.address).or_insert_with(|| {
             let accept_rule = |(protocol, port): &(Protocol, u16)| {
@@ -106,7 +106,7 @@ pub(super) fn inward(
                     + " accept\n"
             };
             if *is_at_host {
-                taken.iter().map(accept_rule).collect()
+                taken_ports.iter().map(accept_rule).collect()
             } else {
                 String::new()
             }
@@ -122,7 +122,7 @@ pub(super) fn inward(
     }
     chains
         .into_iter()
-        .map(|(address, rules)| format!("chain {} {{\n{rules}}}\n", name(address)))
+        .map(|(address, rules)| format!("chain {} {{\n{rules}}}\n", chain_name(address)))
         .collect()
 }
 

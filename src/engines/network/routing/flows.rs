@@ -44,24 +44,25 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
         &IPV4,
         |body| {
             let tuple = |kind| attribute(body.get(IPV4.len()..)?, kind);
-            let sent = tuple(CTA_TUPLE_ORIG)?;
-            let answer = tuple(CTA_TUPLE_REPLY)?;
+            let original = tuple(CTA_TUPLE_ORIG)?;
+            let reply = tuple(CTA_TUPLE_REPLY)?;
             let ends = [
-                end_of(sent, SOURCE)?,
-                end_of(answer, DESTINATION)?,
-                end_of(sent, DESTINATION)?,
+                end_of(original, SOURCE)?,
+                end_of(reply, DESTINATION)?,
+                end_of(original, DESTINATION)?,
             ];
             is_outdated(routing, ends).then(|| {
                 [
                     IPV4.into(),
-                    new_attribute(CTA_TUPLE_ORIG | NLA_F_NESTED, sent),
+                    new_attribute(CTA_TUPLE_ORIG | NLA_F_NESTED, original),
                 ]
                 .concat()
             })
         },
     )?;
     for request in outdated {
-        let _has_ended_meanwhile = query(
+        // Fails if the connection has ended meanwhile.
+        let _ = query(
             Some(NETFILTER),
             IPCTNL_MSG_CT_DELETE,
             NLM_F_ACK,
@@ -82,10 +83,13 @@ pub(in crate::network) fn established() -> io::Result<Vec<(IpAddr, SocketAddr)>>
         NLM_F_DUMP,
         &all_families,
         |body| {
-            let all = body.get(all_families.len()..)?;
-            let state = TCP_STATE.into_iter().try_fold(all, attribute)?;
-            let sent = attribute(all, CTA_TUPLE_ORIG)?;
-            let ends = (end_of(sent, SOURCE)?.ip(), end_of(sent, DESTINATION)?);
+            let attributes = body.get(all_families.len()..)?;
+            let state = TCP_STATE.into_iter().try_fold(attributes, attribute)?;
+            let original = attribute(attributes, CTA_TUPLE_ORIG)?;
+            let ends = (
+                end_of(original, SOURCE)?.ip(),
+                end_of(original, DESTINATION)?,
+            );
             (state.first() == Some(&ESTABLISHED)).then_some(ends)
         },
     )
@@ -104,9 +108,9 @@ fn end_of(tuple: &[u8], attributes: EndAttributes) -> Option<SocketAddr> {
     ))
 }
 
-/// Whether a tracked connection no longer fits the forwards. `shown` is the source as it leaves
-/// this host.
-fn is_outdated(routing: &Routing, [source, shown, to]: [SocketAddr; 3]) -> bool {
+/// Whether a tracked connection no longer fits the forwards. `translated` is the source as it
+/// leaves this host.
+fn is_outdated(routing: &Routing, [source, translated, to]: [SocketAddr; 3]) -> bool {
     let stays_inside = || {
         routing
             .networks
@@ -116,17 +120,20 @@ fn is_outdated(routing: &Routing, [source, shown, to]: [SocketAddr; 3]) -> bool 
     routing.forwarded.iter().any(|server| {
         let outside = &server.outside;
         let is_held = server.holder == routing.host;
-        let takes_port = source != shown
-            && shown.ip() == outside.address
+        let takes_port = source != translated
+            && translated.ip() == outside.address
             && outside
                 .forwards
                 .iter()
-                .any(|forward| forward.ports.has(shown.port()));
-        let right = if is_held {
+                .any(|forward| forward.ports.has(translated.port()));
+        let expected_address = if is_held {
             outside.address
         } else {
             server.address
         };
-        takes_port || (source.ip() == server.address && shown.ip() != right && !stays_inside())
+        takes_port
+            || (source.ip() == server.address
+                && translated.ip() != expected_address
+                && !stays_inside())
     })
 }

@@ -41,18 +41,19 @@ impl Routes {
             netlink::destinations(SERVERS).failed_to("read the host's routes")?,
         );
         let written = std::mem::take(&mut self.0);
-        let new = wanted
+        let changed = wanted
             .iter()
             .filter(|(to, route)| !present.contains(to) || written.get(to) != Some(route));
-        let mut lines =
-            Vec::from_iter(new.map(|(_, route)| format!("route replace {route} table {SERVERS}")));
+        let mut lines = Vec::from_iter(
+            changed.map(|(_, route)| format!("route replace {route} table {SERVERS}")),
+        );
         lines.extend(
             present
                 .iter()
                 .filter(|to| !wanted.contains_key(to))
                 .map(|to| format!("route delete {to} table {SERVERS}")),
         );
-        let has = |is_ipv4| {
+        let has_family = |is_ipv4| {
             routing.is_some_and(|routing| {
                 routing
                     .networks
@@ -62,7 +63,7 @@ impl Routes {
         };
         let [mut rules, rules_v6] = [true, false].map(|is_ipv4| {
             BTreeSet::from_iter(
-                has(is_ipv4).then(|| format!("{SERVERS} from all lookup {SERVERS}")),
+                has_family(is_ipv4).then(|| format!("{SERVERS} from all lookup {SERVERS}")),
             )
         });
         for server in routing
@@ -77,15 +78,15 @@ impl Routes {
             ));
             rules.insert(format!("{EXITS} from {} lookup {table}", server.address));
         }
-        let routed = batch("ip", &lines).map(|()| self.0 = wanted);
-        routed
+        let route_result = batch("ip", &lines).map(|()| self.0 = wanted);
+        route_result
             .and(follow_rules("-4", &rules))
             .and(follow_rules("-6", &rules_v6))
     }
 }
 
 fn to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMap<IpNet, String> {
-    let through = |address: IpAddr, host: HostId| match address {
+    let route_via = |address: IpAddr, host: HostId| match address {
         IpAddr::V4(_) => format!(
             "{address} via {} dev {BETWEEN_HOSTS} src {}",
             tunnel_address(host),
@@ -98,7 +99,7 @@ fn to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMa
         let has_bridge = ports::named(links, &network.bridge).is_some_and(|bridge| bridge.is_up);
         for (address, host) in network.servers.iter().copied() {
             if underlay.peers.contains_key(&host) {
-                routes.insert(address.into(), through(address, host));
+                routes.insert(address.into(), route_via(address, host));
             } else if has_bridge {
                 routes.insert(address.into(), format!("{address} dev {}", network.bridge));
             }
@@ -111,7 +112,7 @@ fn to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMa
 /// which `ip` lists it.
 fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> {
     // The listing for IPv6 fails on a kernel without IPv6.
-    let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
+    let listing = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     let is_own = |line: &&str| {
         [SERVERS, EXITS]
             .iter()
@@ -119,7 +120,7 @@ fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> 
             && line.contains(" lookup 71")
     };
     let present = BTreeSet::from_iter(
-        listed
+        listing
             .lines()
             .filter(is_own)
             .map(|line| line.trim().replacen(":\t", " ", 1)),

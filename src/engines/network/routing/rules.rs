@@ -30,17 +30,17 @@ pub(super) fn removal(table: &str) -> String {
         .concat()
 }
 
-/// The commands that replace the tables in one transaction. `taken` lists the ports that the host
-/// itself uses.
+/// The commands that replace the tables in one transaction. `taken_ports` lists the ports that the
+/// host itself uses.
 pub(super) fn script(
     table: &str,
     routing: &Routing,
     underlay: &Underlay,
     links: &[Link],
-    taken: &[(Protocol, u16)],
+    taken_ports: &[(Protocol, u16)],
 ) -> String {
     let family = |address: &IpAddr| if address.is_ipv4() { "ip" } else { "ip6" };
-    let to_own = |peer: &IpAddr| {
+    let accept_from_peer = |peer: &IpAddr| {
         let local = underlay
             .local
             .filter(|address| family(address) == family(peer));
@@ -52,7 +52,7 @@ pub(super) fn script(
                 .unwrap_or_default()
         )
     };
-    let (inward, to_servers) = inward(routing, taken, "notrack accept");
+    let (inward, to_servers) = inward(routing, taken_ports, "notrack accept");
     let by_server = |test: &str, chain: &str, servers: Vec<&ForwardedServer>| {
         jumps(
             test,
@@ -71,9 +71,11 @@ pub(super) fn script(
         "passed",
         routing.forwarded.iter().collect(),
     );
-    let held = Vec::from_iter(routing.held());
-    let error_chains = errors::inward(&held, taken, |address| name("errors", address));
-    let outside = BTreeMap::from_iter(held.iter().map(|server| {
+    let held_servers = Vec::from_iter(routing.held());
+    let error_chains = errors::inward(&held_servers, taken_ports, |address| {
+        name("errors", address)
+    });
+    let outside = BTreeMap::from_iter(held_servers.iter().map(|server| {
         (
             server.outside.address,
             name("errors", server.outside.address),
@@ -83,8 +85,8 @@ pub(super) fn script(
         &format!("{} ip daddr", errors::IS_ERROR),
         outside.into_iter(),
     );
-    let words = [
-        ("$EARLY", early(routing, links, taken)),
+    let placeholders = [
+        ("$EARLY", early(routing, links, taken_ports)),
         ("$SETS", sets(routing)),
         (
             "$CHAINS",
@@ -104,8 +106,11 @@ pub(super) fn script(
                 "{untracked}{passed_on}iifgroup $GROUP accept\n$IS_TOO_LONG accept\n{errors_to_servers}{to_servers}"
             ),
         ),
-        ("$TRACKED", tracked(routing, taken)),
-        ("$FROM_HOSTS", underlay.peers.values().map(to_own).collect()),
+        ("$TRACKED", tracked(routing, taken_ports)),
+        (
+            "$FROM_HOSTS",
+            underlay.peers.values().map(accept_from_peer).collect(),
+        ),
         (
             "$ANSWERING",
             by_server(
@@ -129,9 +134,9 @@ pub(super) fn script(
         ("$TABLE", table.to_owned()),
     ];
     removal(table)
-        + &words.iter().fold(
+        + &placeholders.iter().fold(
             include_str!("rules.nft").to_owned(),
-            |text, (word, value)| text.replace(word, value),
+            |text, (placeholder, value)| text.replace(placeholder, value),
         )
 }
 
@@ -168,23 +173,23 @@ fn jumps(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> St
 }
 
 fn sets(routing: &Routing) -> String {
-    let ranges = |is_all: bool| {
+    let ranges = |includes_unrouted: bool| {
         Vec::from_iter(
             routing
                 .networks
                 .iter()
-                .filter(|network| is_all || network.is_routed)
+                .filter(|network| includes_unrouted || network.is_routed)
                 .map(|network| network.range),
         )
     };
     let mut text = String::new();
-    for (name, all) in [
+    for (name, set_ranges) in [
         ("inside", ranges(true)),
         ("routed", ranges(false)),
         ("masqueraded", routing.masqueraded.clone()),
     ] {
         for version in [4, 6] {
-            let networks = IpNet::aggregate(&all)
+            let networks = IpNet::aggregate(&set_ranges)
                 .into_iter()
                 .filter(|range| range.addr().is_ipv4() == (version == 4));
             let networks = Vec::from_iter(networks.map(|range| range.to_string())).join(", ");
@@ -216,7 +221,7 @@ fn rewrite(forward: &Forward, test: &str, field: &str, port: u16, then: &str) ->
 
 /// The chains that rewrite packets for the outside addresses that this host holds, and the rule
 /// that leads to them.
-fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, String) {
+fn inward(routing: &Routing, taken_ports: &[(Protocol, u16)], then: &str) -> (String, String) {
     let mut text = String::new();
     let mut addresses = BTreeMap::<_, Vec<_>>::new();
     for ForwardedServer {
@@ -229,10 +234,10 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
         for forward in &outside.forwards {
             let protocol = forward.protocol.name();
             let chain = name(&format!("{protocol}{}", forward.ports.first), *address);
-            let host_ports = taken.iter().filter(|(other_protocol, port)| {
+            let host_ports = taken_ports.iter().filter(|(other_protocol, port)| {
                 *is_at_host && *other_protocol == forward.protocol && forward.ports.has(*port)
             });
-            let kept = String::from_iter(
+            let host_port_rules = String::from_iter(
                 host_ports.map(|(_, port)| format!("{protocol} dport {port} accept\n")),
             );
             let rules = rewrite(
@@ -242,7 +247,7 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
                 forward.to_port,
                 &format!("ip daddr set {address} {then}"),
             );
-            text += &format!("chain {chain} {{\n{kept}{rules}}}\n");
+            text += &format!("chain {chain} {{\n{host_port_rules}{rules}}}\n");
             addresses
                 .entry(outside.address)
                 .or_default()
@@ -278,14 +283,14 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
 
 /// The rules that rewrite packets at the devices, before the firewall, so that the firewall sees
 /// the server's address and port.
-fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String {
+fn early(routing: &Routing, links: &[Link], taken_ports: &[(Protocol, u16)]) -> String {
     let is_outer = |link: &&Link| {
         ![NetworkRouting::DEVICE_GROUP, TUNNEL_GROUP].contains(&link.group)
             && link.name != "lo"
             && link.kind != "ifb"
             && !INNER_DEVICES
                 .iter()
-                .any(|start| link.name.starts_with(start))
+                .any(|prefix| link.name.starts_with(prefix))
             && link
                 .name
                 .chars()
@@ -297,7 +302,7 @@ fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String
         .take(MAX_DEVICES)
         .map(|link| (format!("\"{}\"", link.name), link.number))
         .unzip();
-    let (chains, to_servers) = inward(routing, taken, "goto rewritten");
+    let (chains, to_servers) = inward(routing, taken_ports, "goto rewritten");
     if names.is_empty() || chains.is_empty() {
         return String::new();
     }
@@ -316,7 +321,7 @@ fn chains_of(server: &ForwardedServer) -> String {
     let ForwardedServer {
         address, outside, ..
     } = server;
-    let each = |field: &str, is_rewritten: bool, then: &str| {
+    let forward_rules = |field: &str, is_rewritten: bool, then: &str| {
         // Ranges carry the audio, and so come first.
         let mut forwards = outside.forwards.clone();
         forwards.sort_by_key(|forward| forward.ports.first == forward.ports.last);
@@ -329,23 +334,24 @@ fn chains_of(server: &ForwardedServer) -> String {
             }
         }))
     };
-    let inside = |field| format!("ip {field} 169.254.0.0/16 accept\nip {field} @inside4 accept\n");
+    let accept_inside =
+        |field| format!("ip {field} 169.254.0.0/16 accept\nip {field} @inside4 accept\n");
     let chains = [
         (
             "from",
-            inside("daddr")
-                + &each("sport", false, "notrack accept")
+            accept_inside("daddr")
+                + &forward_rules("sport", false, "notrack accept")
                 + &errors::untracked(server, Sender::Server),
         ),
         (
             "passed",
-            inside("saddr")
-                + &each("dport", false, "notrack accept")
+            accept_inside("saddr")
+                + &forward_rules("dport", false, "notrack accept")
                 + &errors::untracked(server, Sender::Outside),
         ),
         (
             "answer",
-            each(
+            forward_rules(
                 "sport",
                 true,
                 &format!("ip saddr set {} accept", outside.address),
@@ -355,7 +361,7 @@ fn chains_of(server: &ForwardedServer) -> String {
         (
             "restore",
             format!("meta mark set meta mark ^ {REWRITTEN}\n")
-                + &each(
+                + &forward_rules(
                     "dport",
                     true,
                     &format!("ip daddr set {} accept", outside.address),
@@ -368,9 +374,9 @@ fn chains_of(server: &ForwardedServer) -> String {
 }
 
 /// The rules for packets that are too long for their server.
-fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
+fn tracked(routing: &Routing, taken_ports: &[(Protocol, u16)]) -> String {
     let mut text = String::from_iter(
-        taken
+        taken_ports
             .iter()
             .map(|(protocol, port)| format!("{} dport {port} accept\n", protocol.name())),
     );
@@ -383,10 +389,10 @@ fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
             .iter()
             .filter(|forward| forward.protocol == Protocol::Udp)
         {
-            let at = outside.address;
-            let to = forward.to_ports();
+            let outside_address = outside.address;
+            let to_ports = forward.to_ports();
             text += &format!(
-                "$IS_TOO_LONG ip daddr {at} udp dport {} dnat ip to {address}:{to}\n",
+                "$IS_TOO_LONG ip daddr {outside_address} udp dport {} dnat ip to {address}:{to_ports}\n",
                 forward.ports
             );
         }
@@ -402,9 +408,9 @@ fn leaving(routing: &Routing) -> String {
         address, outside, ..
     } in routing.held()
     {
-        let to = format!("snat ip to {}", outside.address);
+        let snat = format!("snat ip to {}", outside.address);
         text += &format!(
-            "ip saddr {address} meta l4proto {{ tcp, udp }} {to}:{NAT_PORTS}\nip saddr {address} {to}\n"
+            "ip saddr {address} meta l4proto {{ tcp, udp }} {snat}:{NAT_PORTS}\nip saddr {address} {snat}\n"
         );
     }
     if routing.held().any(|server| server.is_at_host) {

@@ -49,8 +49,12 @@ pub(super) struct Underlay {
 
 impl Underlay {
     pub(super) fn of(routing: &Routing, links: &[Link]) -> Result<Self, Problem> {
-        let present = netlink::addresses().failed_to("list the host's addresses")?;
-        let here = |address: IpAddr| present.iter().find(|prefix| prefix.net.addr() == address);
+        let host_addresses = netlink::addresses().failed_to("list the host's addresses")?;
+        let find_local = |address: IpAddr| {
+            host_addresses
+                .iter()
+                .find(|prefix| prefix.net.addr() == address)
+        };
         let own_address = routing
             .peers
             .iter()
@@ -58,10 +62,10 @@ impl Underlay {
         let is_remote = |(host, address): &(HostId, IpAddr)| {
             *host != routing.host
                 && !address.is_loopback()
-                && here(*address).is_none()
+                && find_local(*address).is_none()
                 && !routing.networks.is_empty()
         };
-        let local = own_address.and_then(here);
+        let local = own_address.and_then(find_local);
         let device = links.iter().find(|link| {
             local.is_some_and(|prefix| prefix.link == Some(link.number)) && link.name != "lo"
         });
@@ -88,7 +92,7 @@ impl Underlay {
         &self,
         name: &str,
         number: u16,
-        found: Option<&Link>,
+        existing: Option<&Link>,
         set_up: &[String],
     ) -> Result<(), Problem> {
         let local = self
@@ -99,19 +103,21 @@ impl Underlay {
             "{local}/{:.12}/tos",
             blake3::hash(format!("{:?}", self.peers).as_bytes()).to_hex()
         );
-        if found.is_some_and(|link| link.alias == alias && link.is_up) {
+        if existing.is_some_and(|link| link.alias == alias && link.is_up) {
             return Ok(());
         }
-        if !found.is_some_and(|link| link.is_up && link.alias.starts_with(&format!("{local}/"))) {
-            let _there_may_be_none = ip(&format!("link delete dev {name} type vxlan"));
-            let from = self
+        if !existing.is_some_and(|link| link.is_up && link.alias.starts_with(&format!("{local}/")))
+        {
+            // Fails if there is no such device.
+            let _ = ip(&format!("link delete dev {name} type vxlan"));
+            let local_option = self
                 .local
                 .map(|address| format!(" local {address}"))
                 .unwrap_or_default();
             let vni = VNI_PREFIX << 16 | u32::from(number);
             let port = NetworkRouting::PORT;
             ip(&format!(
-                "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port} tos inherit{from}"
+                "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port} tos inherit{local_option}"
             ))?;
             batch("ip", set_up)?;
         } else {
@@ -119,7 +125,7 @@ impl Underlay {
             // recreating it.
             ip(&format!("link set dev {name} type vxlan tos inherit"))?;
         }
-        let listed = program::run(
+        let fdb_listing = program::run(
             program::command("bridge").args(["fdb", "show", "dev", name]),
             &CallContext::default(),
         )?;
@@ -130,12 +136,12 @@ impl Underlay {
                 .parse::<IpAddr>()
                 .ok()
         };
-        let known = BTreeSet::from_iter(listed.lines().filter_map(peer_in));
-        let wanted = BTreeSet::from_iter(self.peers.values().copied());
+        let current_peers = BTreeSet::from_iter(fdb_listing.lines().filter_map(peer_in));
+        let wanted_peers = BTreeSet::from_iter(self.peers.values().copied());
         let change = |peer| {
             format!(
                 "fdb {} {FLOODED} dev {name} dst {peer}",
-                if known.contains(peer) {
+                if current_peers.contains(peer) {
                     "delete"
                 } else {
                     "append"
@@ -144,7 +150,11 @@ impl Underlay {
         };
         batch(
             "bridge",
-            &Vec::from_iter(wanted.symmetric_difference(&known).map(change)),
+            &Vec::from_iter(
+                wanted_peers
+                    .symmetric_difference(&current_peers)
+                    .map(change),
+            ),
         )?;
         ip(&format!("link set dev {name} alias {alias} up")).map(drop)
     }
@@ -199,31 +209,31 @@ pub(super) fn follow(
     underlay: &Underlay,
     links: &[Link],
 ) -> Result<(), Problem> {
-    let mut kept = BTreeSet::new();
+    let mut needed_names = BTreeSet::new();
     let mut outcome = Ok(());
     if !underlay.peers.is_empty() {
-        kept.insert(BETWEEN_HOSTS.to_owned());
+        needed_names.insert(BETWEEN_HOSTS.to_owned());
         outcome = join_hosts(underlay, links);
         for (number, bridge) in bridges_of(routing, links) {
             let name = format!("palx{number}");
-            let found =
+            let existing =
                 ports::named(links, &name).filter(|link| link.master == Some(bridge.number));
             // A guest with a larger MTU than the bridge's then gets an ICMP error, or fragments.
             let set_up = [format!(
                 "link set dev {name} mtu {ETHERNET_MTU} master {}",
                 bridge.name
             )];
-            outcome = outcome.and(underlay.provide(&name, number, found, &set_up));
+            outcome = outcome.and(underlay.provide(&name, number, existing, &set_up));
             set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
-            kept.insert(name);
+            needed_names.insert(name);
         }
     }
-    let others = links.iter().filter(|link| {
-        (ports::is_tunnel(link) || link.name == BETWEEN_HOSTS) && !kept.contains(&link.name)
+    let unneeded = links.iter().filter(|link| {
+        (ports::is_tunnel(link) || link.name == BETWEEN_HOSTS) && !needed_names.contains(&link.name)
     });
     outcome.and(batch(
         "ip",
-        &Vec::from_iter(others.map(|link| format!("link delete dev {}", link.name))),
+        &Vec::from_iter(unneeded.map(|link| format!("link delete dev {}", link.name))),
     ))
 }
 
@@ -248,9 +258,9 @@ fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
             link_local(host)
         ));
     }
-    let found =
+    let existing =
         ports::named(links, BETWEEN_HOSTS).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
-    underlay.provide(BETWEEN_HOSTS, 0, found, &set_up)?;
+    underlay.provide(BETWEEN_HOSTS, 0, existing, &set_up)?;
     // Packets from outside that arrive through another host take a different route than their
     // answers.
     set(&format!("ipv4/conf/{BETWEEN_HOSTS}/rp_filter"), "2");
@@ -267,7 +277,8 @@ pub(super) fn link_local(host: HostId) -> IpAddr {
 }
 
 pub(super) fn set(setting: &str, value: &str) {
-    let _missing_without_its_family = fs::write(format!("/proc/sys/net/{setting}"), value);
+    // Fails if the kernel lacks the setting's IP family.
+    let _ = fs::write(format!("/proc/sys/net/{setting}"), value);
 }
 
 /// Returns the hosts that have not answered ARP through the tunnel; their firewalls do not filter
@@ -281,14 +292,15 @@ pub(crate) fn silent_hosts(routing: &Routing) -> Result<Vec<HostId>, Problem> {
     socket
         .set_nonblocking(true)
         .failed_to("ask through the tunnel")?;
-    let known = netlink::neighbours().failed_to("list the host's neighbours")?;
+    let neighbours = netlink::neighbours().failed_to("list the host's neighbours")?;
     for host in peers.keys() {
-        let _best_effort = socket.send_to(&[], (tunnel_address(*host), DISCARD_PORT));
+        // A failure shows as a silent host.
+        let _ = socket.send_to(&[], (tunnel_address(*host), DISCARD_PORT));
     }
     Ok(peers
         .into_keys()
         .filter(|host| {
-            known
+            neighbours
                 .iter()
                 .all(|(address, _)| *address != tunnel_address(*host))
         })
@@ -330,7 +342,8 @@ pub(crate) fn follow_mtu(
         };
         let set = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
         let name = NicNames::read(files.0).name_of(nic.number);
-        let _the_guest_may_have_renamed_it = wake::inside(process, || set(&name));
+        // Fails if the guest has renamed the NIC.
+        let _ = wake::inside(process, || set(&name));
         set(&port.name)?;
     }
     Ok(())

@@ -132,13 +132,13 @@ impl Layout {
     /// The alias of a key slot's probe device. An answer counts only for the keys that the alias
     /// was computed from.
     fn fingerprint(&self, pair: &KeyPair, underlay: &Underlay) -> String {
-        let all = format!(
+        let inputs = format!(
             "{:?} {:?} {}",
             pair.key,
             underlay.local,
             self.peers_of(pair.key_slot())
         );
-        format!("{:.24}", blake3::hash(all.as_bytes()).to_hex())
+        format!("{:.24}", blake3::hash(inputs.as_bytes()).to_hex())
     }
 
     /// The nftables commands that add WireGuard's rules to the tunnels' table.
@@ -146,7 +146,7 @@ impl Layout {
         if self.is_empty() {
             return String::new();
         }
-        let refused = |field: &str| {
+        let drop_clear_rules = |field: &str| {
             let rule = |peer: &Peer| {
                 let family = if peer.address.is_ipv4() { "ip" } else { "ip6" };
                 format!("{family} {field} {} drop\n", peer.address)
@@ -159,8 +159,8 @@ impl Layout {
             )
         };
         include_str!("wireguard.nft")
-            .replace("$CLEAR_FROM_PEERS", &refused("saddr"))
-            .replace("$CLEAR_TO_PEERS", &refused("daddr"))
+            .replace("$CLEAR_FROM_PEERS", &drop_clear_rules("saddr"))
+            .replace("$CLEAR_TO_PEERS", &drop_clear_rules("daddr"))
             .replace(
                 "$PORTS",
                 &format!("{}-{}", KeySlot::Even.port(), KeySlot::Odd.port()),
@@ -230,7 +230,8 @@ pub(super) fn is_in_kernel(links: &[Link]) -> bool {
     }
     let name = device(KeySlot::Even);
     let is_made = ip(&format!("link add name {name} type wireguard")).is_ok();
-    let _there_may_be_none = ip(&format!("link delete dev {name}"));
+    // Fails if there is no such device.
+    let _ = ip(&format!("link delete dev {name}"));
     is_made
 }
 
@@ -255,12 +256,15 @@ pub(super) fn ask(
         socket
             .set_nonblocking(true)
             .failed_to("ask through WireGuard")?;
-        let known = netlink::neighbours_on(link.number).failed_to("list the host's neighbours")?;
+        let neighbours =
+            netlink::neighbours_on(link.number).failed_to("list the host's neighbours")?;
         for peer in &layout.peers {
             let address = probe_address(key_slot, peer.host);
-            let _shows_as_no_answer = socket.send_to(&[], (address, DISCARD_PORT));
-            if let Some((_, is_confirmed)) =
-                known.iter().find(|(neighbour, _)| *neighbour == address)
+            // A failure shows as a missing answer.
+            let _ = socket.send_to(&[], (address, DISCARD_PORT));
+            if let Some((_, is_confirmed)) = neighbours
+                .iter()
+                .find(|(neighbour, _)| *neighbour == address)
             {
                 answers.insert(
                     (peer.host, key_slot),
@@ -309,7 +313,8 @@ fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<boo
     let alias = BASE64.encode(&pair.key.public);
     let is_new = !ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
     if is_new {
-        let _there_may_be_none = ip(&format!("link delete dev {name}"));
+        // Fails if there is no such device.
+        let _ = ip(&format!("link delete dev {name}"));
         ip(&format!(
             "link add name {name} mtu {DEVICE_MTU} type wireguard"
         ))?;
@@ -372,16 +377,17 @@ fn provide_probe(
     {
         return Ok(());
     }
-    let _there_may_be_none = ip(&format!("link delete dev {name}"));
+    // Fails if there is no such device.
+    let _ = ip(&format!("link delete dev {name}"));
     let mac = probe_mac(underlay.host);
     let vni = probe_number(key_slot);
-    let from = underlay
+    let local_option = underlay
         .local
         .map(|local| format!(" local {local}"))
         .unwrap_or_default();
     let port = NetworkRouting::PORT;
     ip(&format!(
-        "link add name {name} address {mac} type vxlan id {vni} dstport {port} nolearning dev {}{from}",
+        "link add name {name} address {mac} type vxlan id {vni} dstport {port} nolearning dev {}{local_option}",
         device(key_slot)
     ))?;
     ip(&format!(
@@ -394,10 +400,10 @@ fn provide_probe(
     // Only an entry that names the key slot sends through it, so the device must not learn entries
     // by itself.
     let entries = |peer: &Peer| {
-        let way = format!("dev {name} dst {} via {}", peer.address, device(key_slot));
+        let destination = format!("dev {name} dst {} via {}", peer.address, device(key_slot));
         [
-            format!("fdb append {FLOODED} {way}"),
-            format!("fdb replace {} {way}", probe_mac(peer.host)),
+            format!("fdb append {FLOODED} {destination}"),
+            format!("fdb replace {} {destination}", probe_mac(peer.host)),
         ]
     };
     batch(
@@ -411,30 +417,30 @@ fn provide_probe(
 /// the next.
 fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
     let is_ipv4 = layout.peers.iter().any(|peer| peer.address.is_ipv4());
-    let everywhere = if is_ipv4 { "0.0.0.0/0" } else { "::/0" };
+    let default_route = if is_ipv4 { "0.0.0.0/0" } else { "::/0" };
     // Routers do not fragment IPv6, so there the encrypted packet is fragmented instead.
-    let limit = if is_ipv4 {
+    let mtu_option = if is_ipv4 {
         format!(" mtu {}", longest_packet(underlay))
     } else {
         String::new()
     };
-    let of_probes = |key_slot| {
+    let probe_route = |key_slot| {
         format!(
-            "route replace {everywhere} dev {} table {}",
+            "route replace {default_route} dev {} table {}",
             device(key_slot),
             PROBES + u32::from(number(key_slot))
         )
     };
-    let mut lines = Vec::from(KeySlot::ALL.map(of_probes));
+    let mut lines = Vec::from(KeySlot::ALL.map(probe_route));
     let wanted = layout
         .peers
         .iter()
         .filter_map(|peer| Some((IpNet::from(peer.address), peer.key_slot?)));
     let wanted = BTreeMap::from_iter(wanted);
-    for (table, limit) in [(SPLIT, limit.as_str()), (KEY_SLOTS, "")] {
+    for (table, mtu_option) in [(SPLIT, mtu_option.as_str()), (KEY_SLOTS, "")] {
         for (to, key_slot) in &wanted {
             lines.push(format!(
-                "route replace {to} dev {}{limit} table {table}",
+                "route replace {to} dev {}{mtu_option} table {table}",
                 device(*key_slot)
             ));
         }
@@ -448,15 +454,15 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
 /// Adds or removes the policy rules. Each is identified by its priority, since the versions of `ip`
 /// list them in different words.
 fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
-    let of_probes = |key_slot| {
+    let probe_rule = |key_slot| {
         (
             format!("oif {}", device(key_slot)),
             PROBES + u32::from(number(key_slot)),
         )
     };
     let rules = [
-        of_probes(KeySlot::Even),
-        of_probes(KeySlot::Odd),
+        probe_rule(KeySlot::Even),
+        probe_rule(KeySlot::Odd),
         (format!("iif lo fwmark {SPLIT}"), SPLIT),
         (
             format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT),
@@ -464,9 +470,9 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
         ),
     ];
     // The listing for IPv6 fails on a kernel without IPv6.
-    let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
+    let listing = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     for (priority, (test, table)) in (FIRST_RULE..).zip(rules) {
-        let is_there = listed.lines().any(|line| {
+        let is_there = listing.lines().any(|line| {
             line.starts_with(&format!("{priority}:")) && line.contains(&format!("lookup {table}"))
         });
         if are_wanted && !is_there {

@@ -48,23 +48,25 @@ pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<Owne
     // The name is new each time, since the kernel removes a former link only after a while.
     let link = format!("ask{:08x}", getrandom::u32().map_err(failed)?);
     inside(&network, || configure_namespace(&link, mac, gateway))?;
-    let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{link}/disable_ipv6"), "1");
+    // Fails on a kernel without IPv6.
+    let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{link}/disable_ipv6"), "1");
     batch(
         "ip",
         &[format!("link set dev {link} alias \"{}\" up", alias(port))],
     )?;
     // An earlier link may have left its filters, and an earlier version the qdisc `ingress`. The
     // port's `clsact` must stay: its filters of priority 1 end the lease.
-    let mut former = vec![format!("qdisc delete dev {port} ingress")];
-    for place in [
+    let mut cleanup = vec![format!("qdisc delete dev {port} ingress")];
+    for selector in [
         "ingress prio 2",
         "ingress prio 3",
         "egress prio 2",
         "egress prio 3",
     ] {
-        former.push(format!("filter delete dev {port} {place}"));
+        cleanup.push(format!("filter delete dev {port} {selector}"));
     }
-    let _a_new_port_has_none = batch("tc", &former);
+    // Fails on a new port, which has nothing to delete.
+    let _ = batch("tc", &cleanup);
     batch("tc", &redirections(&link, port, gateway))?;
     Ok(network)
 }
@@ -76,7 +78,8 @@ pub(crate) fn open_isolated(port: &str, nic: &NicConfig) -> Result<(), Problem> 
     lines.push(format!("link set dev {port} up"));
     lines.push(format!("route replace {} dev {port}", nic.address.addr()));
     batch("ip", &lines)?;
-    let _has_none_yet = ip(&format!("address flush dev {port} to {}", nic.gateway));
+    // The port may not have the address yet.
+    let _ = ip(&format!("address flush dev {port} to {}", nic.gateway));
     add_gateway_address(port, nic)
 }
 
@@ -104,10 +107,10 @@ fn configure_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<
         fs::write(format!("/proc/sys/net/ipv4/{name}"), value).failed_to("set up a network")?;
     }
     let has_ipv6 = allow_ipv6();
-    let host = std::process::id();
+    let host_pid = std::process::id();
     let mut lines = source_lines(has_ipv6);
     lines.push(format!(
-        "link add name ask address {LINK_MAC} type veth peer name {link} netns {host}"
+        "link add name ask address {LINK_MAC} type veth peer name {link} netns {host_pid}"
     ));
     lines.push("link set dev ask arp off up".to_owned());
     for next_hop in [NEXT_HOP_V4]
@@ -171,7 +174,7 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
         format!("{V6} dst {SOURCES_V6}"),
     ];
     // UDP, TCP, and the ICMP that refuses either, each with the offset of our port.
-    let ours = format!("match u16 {FIRST_GATEWAY_PORT} 0xfff8 at");
+    let own_port_match = format!("match u16 {FIRST_GATEWAY_PORT} 0xfff8 at");
     match gateway {
         Some(IpAddr::V4(gateway)) => {
             requests.push(format!("{V4} src {gateway}/32"));
@@ -183,7 +186,7 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
                 ("1 0xff match u8 3 0xff at 20", 48),
             ] {
                 answers.push(format!(
-                    "{V4} dst {gateway}/32 {plain} match ip protocol {protocol} {ours} {offset}"
+                    "{V4} dst {gateway}/32 {plain} match ip protocol {protocol} {own_port_match} {offset}"
                 ));
             }
         }
@@ -195,7 +198,7 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
                 ("58 0xff match u8 1 0xff at 40", 88),
             ] {
                 answers.push(format!(
-                    "{V6} dst {gateway}/128 match ip6 protocol {protocol} {ours} {offset}"
+                    "{V6} dst {gateway}/128 match ip6 protocol {protocol} {own_port_match} {offset}"
                 ));
             }
         }
@@ -239,6 +242,6 @@ pub(in crate::network) fn new_namespace() -> Result<File, Problem> {
     };
     let network = open(&mut holder);
     // `wait` closes the process's input first, which ends it.
-    let _ended = holder.wait();
+    let _ = holder.wait();
     network.ok_or_else(|| failed("cannot make a network namespace"))
 }

@@ -127,38 +127,42 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
     let start = Instant::now();
     let mut replies = vec![HealthCheckResult::Unknown.into(); targets.len()];
     let mut waiting = targets.iter().zip(&mut replies).enumerate();
-    let mut open = Vec::new();
+    let mut open_checks = Vec::new();
     loop {
-        let room = if start.elapsed() < START_TIMEOUT {
-            BURST.min(MAX_OPEN - open.len())
+        let batch_size = if start.elapsed() < START_TIMEOUT {
+            BURST.min(MAX_OPEN - open_checks.len())
         } else {
             0
         };
-        for (number, (target, reply)) in waiting.by_ref().take(room) {
-            open.push(ServerCheck::begin(
+        for (number, (target, reply)) in waiting.by_ref().take(batch_size) {
+            open_checks.push(ServerCheck::begin(
                 target,
                 reply,
                 format!("{round_id:x}-{number}"),
             ));
         }
-        let has_more = room > 0 && waiting.len() > 0;
-        if open.is_empty() && !has_more {
+        let has_more = batch_size > 0 && waiting.len() > 0;
+        if open_checks.is_empty() && !has_more {
             break;
         }
-        let mut sockets: Vec<_> = open.iter().flat_map(ServerCheck::awaited).collect();
-        let is_due = has_more || open.iter().any(|check| check.awaited().next().is_none());
+        let mut sockets: Vec<_> = open_checks.iter().flat_map(ServerCheck::awaited).collect();
+        let is_due = has_more
+            || open_checks
+                .iter()
+                .any(|check| check.awaited().next().is_none());
         let timeout =
             Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
-        let _interrupted = poll(&mut sockets, Some(&timeout));
+        // An interrupted poll only leads to another pass of the loop.
+        let _ = poll(&mut sockets, Some(&timeout));
         let mut events =
             Vec::from_iter(sockets.iter().map(|socket| !socket.revents().is_empty())).into_iter();
-        open.retain_mut(|check| {
-            let ready = events
+        open_checks.retain_mut(|check| {
+            let ready_count = events
                 .by_ref()
                 .take(check.awaited().count())
                 .filter(|is_ready| *is_ready)
                 .count();
-            check.advance(ready > 0);
+            check.advance(ready_count > 0);
             check.awaited().next().is_some()
         });
     }
@@ -264,7 +268,8 @@ impl<'a> ServerCheck<'a> {
     fn hurry_outside(&mut self) {
         if let Some(exchange) = &mut self.outside {
             exchange.send_again();
-            let _is_tried_again_later = exchange.try_tcp();
+            // After a failure, TCP is tried again later.
+            let _ = exchange.try_tcp();
         }
     }
 }
@@ -413,19 +418,19 @@ impl<'a> Exchange<'a> {
             Tcp::Connecting(socket) if net::sockopt::socket_error(&socket) != Ok(Ok(())) => {
                 Tcp::Closed
             }
-            Tcp::Reading(socket, mut start) => {
+            Tcp::Reading(socket, mut response) => {
                 // Read the whole response, since closing a socket with unread data resets it.
                 let mut chunk = [0; RESPONSE_BYTES];
                 let received =
                     net::recv(&socket, &mut chunk, RecvFlags::empty()).map(|(length, _)| length);
-                start.extend(chunk.iter().take(received.unwrap_or(0)));
-                if start.starts_with(RESPONSE_START) {
-                    self.software = software_of(&start);
+                response.extend(chunk.iter().take(received.unwrap_or(0)));
+                if response.starts_with(RESPONSE_START) {
+                    self.software = software_of(&response);
                     return true;
                 }
                 let is_open = matches!(received, Ok(1..) | Err(Errno::AGAIN));
-                if is_open && RESPONSE_START.starts_with(&start) {
-                    Tcp::Reading(socket, start)
+                if is_open && RESPONSE_START.starts_with(&response) {
+                    Tcp::Reading(socket, response)
                 } else {
                     Tcp::Closed
                 }

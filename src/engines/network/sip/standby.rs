@@ -65,12 +65,12 @@ impl Questions {
 
 impl Question {
     fn open(to: SocketAddr, now: Duration) -> io::Result<Self> {
-        let any: IpAddr = if to.is_ipv4() {
+        let any_address: IpAddr = if to.is_ipv4() {
             Ipv4Addr::UNSPECIFIED.into()
         } else {
             Ipv6Addr::UNSPECIFIED.into()
         };
-        let socket = UdpSocket::bind((any, 0))?;
+        let socket = UdpSocket::bind((any_address, 0))?;
         socket.set_nonblocking(true)?;
         socket.connect(to)?;
         let id = format!("standby{:x}", now.as_nanos());

@@ -70,7 +70,7 @@ impl<'a> Copy<'a> {
 
     /// Runs a script with the copy's folder as `$1`, and the user's path as `$2`.
     fn script(&self, text: &str) -> Result<(), Problem> {
-        let words = [
+        let command_line = [
             "sh",
             "-ec",
             &format!("umask 022; {text}"),
@@ -78,7 +78,7 @@ impl<'a> Copy<'a> {
             &self.folder,
             self.path,
         ];
-        let exit = run(&self.agent, &words, &[], self.session)?;
+        let exit = run(&self.agent, &command_line, &[], self.session)?;
         let path = quoted(Path::new(self.path).display());
         match exit.code {
             0 => Ok(()),
@@ -92,8 +92,8 @@ impl<'a> Copy<'a> {
                 "{path} is a device, a pipe or a socket; only files and folders are copied"
             ))),
             _ => {
-                let said = quoted(String::from_utf8_lossy(&exit.errors).trim().escape_debug());
-                Err(failed(format!("the machine cannot copy {path}: {said}")))
+                let errors = quoted(String::from_utf8_lossy(&exit.errors).trim().escape_debug());
+                Err(failed(format!("the machine cannot copy {path}: {errors}")))
             }
         }
     }
@@ -118,7 +118,8 @@ impl<'a> Copy<'a> {
 
 impl Drop for Copy<'_> {
     fn drop(&mut self) {
-        let _the_guest_has_gone = self.agent.execute(
+        // Fails if the guest has gone.
+        let _ = self.agent.execute(
             "guest-exec",
             json!({"path": "rm", "arg": ["-rf", self.folder]}),
         );

@@ -75,11 +75,11 @@ impl Imports {
                 epoch_token.server
             )));
         }
-        let mut ended = 0;
+        let mut ended_count = 0;
         imports.retain(|import| {
-            ended += usize::from(matches!(import.state, State::Ended(_)));
+            ended_count += usize::from(matches!(import.state, State::Ended(_)));
             import.epoch_token != epoch_token
-                && (matches!(import.state, State::Open) || ended < MAX_ENDED_IMPORTS)
+                && (matches!(import.state, State::Open) || ended_count < MAX_ENDED_IMPORTS)
         });
         imports.push_front(Import {
             epoch_token,
@@ -104,12 +104,13 @@ impl Service {
         pool: &str,
         disk_bytes: Option<u64>,
         epoch_token: EpochToken,
-        sent: ArchiveContents,
+        contents: ArchiveContents,
         session: &Session,
     ) -> Result<(), Problem> {
         self.imports.open(epoch_token)?;
         let result = self.while_wanted(epoch_token, session, |context| {
-            let result = self.receive_volume(pool, disk_bytes, epoch_token, sent, session, context);
+            let result =
+                self.receive_volume(pool, disk_bytes, epoch_token, contents, session, context);
             if result
                 .as_ref()
                 .is_err_and(|problem| problem.code == ProblemCode::NoSpace)
@@ -186,9 +187,9 @@ impl Service {
         work: impl FnOnce(&CallContext) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let context = &CallContext::default();
-        let (done, is_done) = mpsc::channel::<()>();
+        let (done_sender, done_receiver) = mpsc::channel::<()>();
         let watch = move || {
-            while is_done.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while done_receiver.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 if let Err(problem) = self.check_wanted(epoch_token, session) {
                     context.cancel();
                     session.shut_down(Shutdown::Read);
@@ -202,7 +203,7 @@ impl Service {
                 .spawn_scoped(scope, watch)
                 .failed_to("start a thread")?;
             let result = work(context);
-            drop(done);
+            drop(done_sender);
             result.map_err(|problem| watcher.join().ok().flatten().unwrap_or(problem))
         })
     }
@@ -226,7 +227,7 @@ impl Service {
         pool: &str,
         disk_bytes: Option<u64>,
         epoch_token: EpochToken,
-        sent: ArchiveContents,
+        archive_contents: ArchiveContents,
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -240,14 +241,14 @@ impl Service {
             )));
         }
         session.accept()?;
-        let archive = (sent == ArchiveContents::Export)
+        let archive = (archive_contents == ArchiveContents::Export)
             .then(|| Incoming::begin(session.input()))
             .transpose()?;
-        let needed = archive
+        let needed_engine = archive
             .as_ref()
             .map_or(EngineKind::Lxc, |archive| archive.manifest.engine);
-        if needed != store.kind().engine() {
-            let (guest, kinds) = match needed {
+        if needed_engine != store.kind().engine() {
+            let (guest, kinds) = match needed_engine {
                 EngineKind::Lxc => ("a container", "btrfs or ZFS"),
                 EngineKind::Qemu => ("a virtual machine", "qcow2"),
             };

@@ -38,7 +38,7 @@ impl Service {
         let arrival = session.cancelling(|context| {
             session.accept()?;
             // The lock keeps snapshots from seeing a half-applied pass.
-            let _volume = self.locks.take(server, LockKind::Volume, context)?;
+            let _volume_lock = self.locks.take(server, LockKind::Volume, context)?;
             let (pool, volume) = require_stopped().and_then(|()| self.container_volume(server))?;
             let incoming = Incoming {
                 input: session.input(),
@@ -48,7 +48,7 @@ impl Service {
             };
             let staged = incoming.stage(&volume, context)?;
             staged.check_identity(&volume)?;
-            let _power = self.locks.take(server, LockKind::Power, context)?;
+            let _power_lock = self.locks.take(server, LockKind::Power, context)?;
             require_stopped()?;
             if self.epochs.epoch(server)? != epoch {
                 return Err(failed(

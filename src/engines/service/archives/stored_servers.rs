@@ -62,7 +62,7 @@ impl Service {
         pool: &SharedPool,
         context: &CallContext,
     ) -> Result<Vec<StoredServer>, Problem> {
-        let all = pool.foreign_servers()?;
+        let server_ids = pool.foreign_servers()?;
         let read = |server: &ServerId| {
             let warn = |problem: &Problem| tracing::warn!("vps" = %server, "cannot read an image: {problem}");
             context
@@ -71,8 +71,8 @@ impl Service {
                 .inspect_err(warn)
                 .ok()?
         };
-        let found = std::thread::scope(|scope| {
-            let parts = all.chunks(all.len().div_ceil(MAX_READERS).max(1));
+        let stored_servers = std::thread::scope(|scope| {
+            let parts = server_ids.chunks(server_ids.len().div_ceil(MAX_READERS).max(1));
             let readers =
                 parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().filter_map(read))));
             Vec::from_iter(readers)
@@ -80,7 +80,7 @@ impl Service {
                 .flat_map(|handle| handle.join().unwrap_or_default())
                 .collect()
         });
-        context.check().map(|()| found)
+        context.check().map(|()| stored_servers)
     }
 
     /// Describes a server's Ceph image. An image without a volume is left out, since the snapshots

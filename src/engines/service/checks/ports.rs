@@ -24,7 +24,7 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
         )));
     }
     let mut pairs = definition.addresses().zip(definition.addresses().skip(1));
-    if pairs.any(|(one, next)| one.number == next.number && one.vlan != next.vlan) {
+    if pairs.any(|(previous, next)| previous.number == next.number && previous.vlan != next.vlan) {
         return Err(invalid("all addresses of a card must be in one VLAN"));
     }
     if ServerOption::allowed_addresses(&definition.options)
@@ -91,7 +91,7 @@ pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
         inbound,
     } = isolation;
     check_inbound(inbound)?;
-    let open = servers
+    let open_network_counts = servers
         .iter()
         .filter_map(|reach| reach.networks.as_ref())
         .map(Vec::len);
@@ -102,7 +102,7 @@ pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
         private_networks.len(),
         servers.len(),
     ];
-    if open
+    if open_network_counts
         .chain(lengths)
         .chain([unplugged.len()])
         .any(|length| length > MAX_ENTRIES)
@@ -115,8 +115,8 @@ pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
         .iter()
         .find(|network| network.prefix_len() == 0)
     {
-        Some(all) => Err(invalid(format!(
-            "'{all}' is not a private network, such as 10.1.0.0/24"
+        Some(network) => Err(invalid(format!(
+            "'{network}' is not a private network, such as 10.1.0.0/24"
         ))),
         None => Ok(()),
     }
@@ -129,11 +129,11 @@ pub(super) fn check_guard(guard: &Guard) -> Result<(), Problem> {
         guard.forwards.len(),
         guard.name_servers.len(),
     ];
-    let is_too_open = guard
+    let has_too_many_openings = guard
         .networks
         .iter()
         .any(|network| network.reaches.len() > ReachRule::MAX);
-    if is_too_open || lengths.into_iter().any(|length| length > MAX_ENTRIES) {
+    if has_too_many_openings || lengths.into_iter().any(|length| length > MAX_ENTRIES) {
         return Err(invalid(
             "a list of hosts, networks, openings or forwards is too long",
         ));

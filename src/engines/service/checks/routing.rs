@@ -20,7 +20,7 @@ pub(super) fn check(routing: &Routing) -> Result<(), Problem> {
         .iter()
         .map(|network| &network.bridge)
         .chain(claims.iter().flat_map(|claim| &claim.bridge));
-    let odd = (bridges.find(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_.")))
+    let invalid_value = (bridges.find(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_.")))
         .or(hooks
             .iter()
             .chain(claims.iter().flat_map(|claim| &claim.hook))
@@ -30,7 +30,7 @@ pub(super) fn check(routing: &Routing) -> Result<(), Problem> {
             .map(|claim| &claim.server_name)
             .find(|name| !is_valid_name(name, MAX_HOST_NAME, "-")))
         .or(Some(host_name).filter(|name| name.contains(char::is_control)));
-    if let Some(name) = odd {
+    if let Some(name) = invalid_value {
         return Err(invalid(format!(
             "{} is no name of a bridge, a hook, a server or a host; use letters and digits",
             quoted(name)
@@ -40,8 +40,8 @@ pub(super) fn check(routing: &Routing) -> Result<(), Problem> {
         .iter()
         .flat_map(|server| [server.address, server.outside.address]);
     match addresses.find(|address| !address.is_ipv4() || address.is_loopback()) {
-        Some(odd) => Err(invalid(format!(
-            "'{odd}' is no address for a forward, such as 203.0.113.7"
+        Some(invalid_value) => Err(invalid(format!(
+            "'{invalid_value}' is no address for a forward, such as 203.0.113.7"
         ))),
         None => Ok(()),
     }

@@ -15,13 +15,13 @@ const MAX_VARIABLES: usize = 1_024;
 const LENGTH_BYTES: usize = 4;
 
 pub(super) fn check(setup: &GuestSetup) -> Result<(), Problem> {
-    for (count, most, what) in [
+    for (count, max_count, what) in [
         (setup.ssh_keys.len(), MAX_KEYS, "SSH keys"),
         (setup.environment.len(), MAX_VARIABLES, "variables"),
     ] {
-        if count > most {
+        if count > max_count {
             return Err(invalid(format!(
-                "a new server gets at most {most} {what}, not {count}"
+                "a new server gets at most {max_count} {what}, not {count}"
             )));
         }
     }
@@ -46,8 +46,8 @@ fn check_key(line: &str) -> Result<(), Problem> {
             .get(LENGTH_BYTES..)
             .is_some_and(|rest| rest.starts_with(algorithm.as_bytes()))
     };
-    let is_line =
-        line.len() <= MAX_KEY_BYTES && !line.contains(|one: char| one.is_control() && one != '\t');
+    let is_line = line.len() <= MAX_KEY_BYTES
+        && !line.contains(|character: char| character.is_control() && character != '\t');
     if is_line
         && line
             .split_whitespace()
@@ -65,7 +65,8 @@ fn check_key(line: &str) -> Result<(), Problem> {
 fn check_variable(variable: &str) -> Result<(), Problem> {
     match variable.split_once('=') {
         Some((name, value))
-            if !name.is_empty() && !name.contains(|one: char| one.is_control() || one == ' ') =>
+            if !name.is_empty()
+                && !name.contains(|character: char| character.is_control() || character == ' ') =>
         {
             if value.contains(['\n', '\r', '\0']) {
                 return Err(invalid(format!(

@@ -15,7 +15,8 @@ use crate::service::session::{CUT_CHECK_INTERVAL, Session};
 const END_OF_INPUT: u8 = 4;
 
 pub(super) fn to_pipe(session: &Session, pipe: File, is_over: &AtomicBool) {
-    let _always_works_on_a_pipe = rustix::io::ioctl_fionbio(&pipe, true);
+    // This cannot fail on a pipe.
+    let _ = rustix::io::ioctl_fionbio(&pipe, true);
     loop {
         match session.receive() {
             Ok(Frame::Data(bytes)) => write(&pipe, &bytes, is_over),
@@ -65,8 +66,8 @@ fn write(mut target: &File, mut bytes: &[u8], is_over: &AtomicBool) {
             Ok(count) => bytes = bytes.get(count..).unwrap_or_default(),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 let limit = Timespec::try_from(CUT_CHECK_INTERVAL).ok();
-                let _ready_or_late =
-                    poll(&mut [PollFd::new(target, PollFlags::OUT)], limit.as_ref());
+                // The loop writes again, whatever has ended the wait.
+                let _ = poll(&mut [PollFd::new(target, PollFlags::OUT)], limit.as_ref());
             }
             Err(_) => return,
         }

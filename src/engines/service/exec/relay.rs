@@ -39,14 +39,14 @@ pub(super) fn from_pipes(
             [Some(command.exit_descriptor()), output, errors],
             None,
         )?;
-        for (open, frame) in &mut pipes {
-            let Some(pipe) = *open else { continue };
+        for (open_pipe, frame) in &mut pipes {
+            let Some(pipe) = *open_pipe else { continue };
             if has_ended {
                 // A daemon may keep the pipe open, so only the bytes that are in it now are sent.
                 let mut rest = pipe.take(ioctl_fionread(pipe)?);
                 while send_chunk(&mut rest, *frame, session)?.is_some_and(|count| count > 0) {}
             } else if send_chunk(pipe, *frame, session)?.is_none() {
-                *open = None;
+                *open_pipe = None;
             }
         }
         if has_ended {
@@ -63,8 +63,8 @@ pub(super) fn wait_for_start(command: &Attached, session: &Session) -> Option<Ow
         [Some(command.exit_descriptor())],
         Some(START_CHECK_INTERVAL),
     ) {
-        if let Some(notice) = command.command_exit_descriptor() {
-            return Some(notice);
+        if let Some(descriptor) = command.command_exit_descriptor() {
+            return Some(descriptor);
         }
     }
     None

@@ -59,7 +59,7 @@ pub(super) fn send(
     }
     session.accept()?;
     let mut out = BufWriter::with_capacity(MAX_BODY, session);
-    let copy = format!("copy {}", quoted_path(path));
+    let action = format!("copy {}", quoted_path(path));
     if request.is_archive {
         let top_name = Path::new(path.file_name().unwrap_or(OsStr::new(DEFAULT_TOP_NAME)));
         let archive = ManuallyDrop::new(Builder::new(&mut out));
@@ -73,9 +73,9 @@ pub(super) fn send(
     } else {
         FixedLength::open(&top)
             .and_then(|mut file| io::copy(&mut file, &mut out))
-            .failed_to(&copy)?;
+            .failed_to(&action)?;
     }
-    out.flush().failed_to(copy)
+    out.flush().failed_to(action)
 }
 
 impl<W: Write> Packer<'_, W> {
@@ -83,29 +83,29 @@ impl<W: Write> Packer<'_, W> {
         self.append(self.top_name, top)
             .failed_to(format_args!("copy {}", quoted_path(self.top_path)))?;
         // The paths are relative to the top folder.
-        let mut waiting = Vec::from_iter(top.metadata.is_dir().then(PathBuf::new));
-        let mut waiting_bytes = 0_usize;
-        while let Some(folder) = waiting.pop() {
-            waiting_bytes = waiting_bytes.saturating_sub(memory_of(&folder));
-            let copy = format!("copy {}", quoted_path(&self.top_path.join(&folder)));
-            let found = self.find_below(top, &folder).failed_to(&copy)?;
+        let mut pending_folders = Vec::from_iter(top.metadata.is_dir().then(PathBuf::new));
+        let mut pending_bytes = 0_usize;
+        while let Some(folder) = pending_folders.pop() {
+            pending_bytes = pending_bytes.saturating_sub(memory_of(&folder));
+            let action = format!("copy {}", quoted_path(&self.top_path.join(&folder)));
+            let found = self.find_below(top, &folder).failed_to(&action)?;
             let Some(found) =
                 found.filter(|found| found.metadata.is_dir() && found.storage != Storage::Special)
             else {
                 continue;
             };
-            for entry in fs::read_dir(records::path_of(&found.handle)).failed_to(&copy)? {
-                let name = entry.failed_to(&copy)?.file_name();
+            for entry in fs::read_dir(records::path_of(&found.handle)).failed_to(&action)? {
+                let name = entry.failed_to(&action)?.file_name();
                 let path = folder.join(&name);
                 if self.pack_entry(&found, Path::new(&name), &path)? {
-                    waiting_bytes += memory_of(&path);
-                    if waiting_bytes > MAX_WAITING_BYTES || path.iter().count() >= MAX_DEPTH {
+                    pending_bytes += memory_of(&path);
+                    if pending_bytes > MAX_WAITING_BYTES || path.iter().count() >= MAX_DEPTH {
                         return Err(invalid(format!(
                             "{} has too many folders, or more than {MAX_DEPTH} levels of them; copy it in parts",
                             quoted_path(self.top_path)
                         )));
                     }
-                    waiting.push(path);
+                    pending_folders.push(path);
                 }
             }
         }
@@ -130,13 +130,13 @@ impl<W: Write> Packer<'_, W> {
     /// host.
     fn find_below(&self, folder: &Found, path: &Path) -> io::Result<Option<Found>> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let below = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
+        let resolve_flags = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
         let handle = openat2(
             &folder.handle,
             Path::new(".").join(path),
             flags,
             Mode::empty(),
-            below,
+            resolve_flags,
         );
         match handle
             .map_err(io::Error::from)

@@ -65,14 +65,15 @@ pub(super) fn run(
             .zip(0_usize..)
             .map(|(step, number)| (step, format!("{prefix}{number}")))
     };
-    let copy = |step: &Step<'_>| format!("write {}", quoted_path(&step.folder.join(&step.name)));
+    let action_of =
+        |step: &Step<'_>| format!("write {}", quoted_path(&step.folder.join(&step.name)));
     let staged = steps().try_for_each(|(step, temporary)| {
         let folder = open_folder(files, &step.folder)?;
         check_memory(&folder, plan.spool, step)?;
         as_permitted_user(&folder, || {
             stage(&folder.handle, &temporary, plan.spool, step, context)
         })
-        .failed_to(copy(step))
+        .failed_to(action_of(step))
     });
     let renamed = staged.and_then(|()| context.check()).and_then(|()| {
         steps().try_for_each(|(step, temporary)| {
@@ -85,7 +86,7 @@ pub(super) fn run(
                     &step.name,
                 )?)
             };
-            as_permitted_user(&folder, rename).failed_to(copy(step))
+            as_permitted_user(&folder, rename).failed_to(action_of(step))
         })
     });
     if renamed.is_ok() {
@@ -168,17 +169,17 @@ fn as_permitted_user(
     // Linux keeps ids and capabilities for each thread, so only this short-lived thread changes its
     // user.
     let as_guest_root = || {
-        let all = capabilities(None)?;
+        let all_capabilities = capabilities(None)?;
         set_thread_res_gid(Gid::ROOT, Gid::from_raw(FIRST_ID), Gid::ROOT)?;
         set_thread_res_uid(Uid::ROOT, Uid::from_raw(FIRST_ID), Uid::ROOT)?;
-        set_capabilities(None, all)?;
+        set_capabilities(None, all_capabilities)?;
         work()
     };
     thread::scope(|scope| {
-        let ended = thread::Builder::new()
+        let joined = thread::Builder::new()
             .spawn_scoped(scope, as_guest_root)?
             .join();
-        ended.unwrap_or_else(|_| Err(io::Error::other("a thread failed")))
+        joined.unwrap_or_else(|_| Err(io::Error::other("a thread failed")))
     })
 }
 
@@ -196,11 +197,11 @@ fn stage(
         fchown(file, Some(uid), Some(gid))?;
         file.set_permissions(Permissions::from_mode(mode))
     };
-    for (below, entry) in entries_of(spool, step) {
+    for (relative_path, entry) in entries_of(spool, step) {
         context.check().map_err(io::Error::other)?;
         let path: PathBuf = [OsStr::new("."), OsStr::new(temporary)]
             .into_iter()
-            .chain(below)
+            .chain(relative_path)
             .collect();
         let (parent, name) = path
             .parent()
@@ -247,13 +248,13 @@ fn open_below(folder: &impl AsFd, path: impl AsRef<Path>, flags: OFlags) -> io::
     } else {
         Mode::empty()
     };
-    let below = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
+    let resolve_flags = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
     Ok(rustix::fs::openat2(
         folder,
         path.as_ref(),
         flags | OFlags::NOFOLLOW | OFlags::CLOEXEC,
         mode,
-        below,
+        resolve_flags,
     )?
     .into())
 }

@@ -161,9 +161,13 @@ impl Spool {
             .unwrap_or_default()
             .into_owned();
         let path = self.path_below_top(&name)?;
-        let refusal =
-            |why: &str| invalid(format!("the archive's entry {} {why}", quoted_path(&name)));
-        let new = if kind.is_dir() {
+        let refusal = |reason: &str| {
+            invalid(format!(
+                "the archive's entry {} {reason}",
+                quoted_path(&name)
+            ))
+        };
+        let new_entry = if kind.is_dir() {
             Entry::Folder { mode }
         } else if kind.is_symlink() && is_usable_path(&target) {
             self.name_bytes += target.as_os_str().len();
@@ -188,25 +192,25 @@ impl Spool {
         } else {
             return Err(refusal("is no file, folder or link"));
         };
-        self.add(&path, new).map_err(refusal)
+        self.add(&path, new_entry).map_err(refusal)
     }
 
     /// Adds an entry, and the folders above it that the archive has not listed.
-    fn add(&mut self, path: &Path, new: Entry) -> Result<(), &'static str> {
-        for above in path.ancestors().skip(1) {
-            match self.entries.get(above) {
+    fn add(&mut self, path: &Path, new_entry: Entry) -> Result<(), &'static str> {
+        for ancestor in path.ancestors().skip(1) {
+            match self.entries.get(ancestor) {
                 Some(Entry::Folder { .. }) => break,
                 Some(Entry::File { .. } | Entry::Link { .. }) => {
                     return Err("is below a file or a link");
                 }
-                None => self.name_bytes += above.as_os_str().len(),
+                None => self.name_bytes += ancestor.as_os_str().len(),
             }
             self.entries
-                .insert(above.to_owned(), Entry::Folder { mode: FOLDER_MODE });
+                .insert(ancestor.to_owned(), Entry::Folder { mode: FOLDER_MODE });
         }
         self.name_bytes += path.as_os_str().len();
-        let is_folder = matches!(new, Entry::Folder { .. });
-        match self.entries.insert(path.to_owned(), new) {
+        let is_folder = matches!(new_entry, Entry::Folder { .. });
+        match self.entries.insert(path.to_owned(), new_entry) {
             Some(old) if !(is_folder && matches!(old, Entry::Folder { .. })) => {
                 Err("appears twice")
             }
@@ -276,7 +280,8 @@ impl Spool {
 impl Drop for Spool {
     fn drop(&mut self) {
         for file in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
-            let _wiped_with_the_draft_otherwise = fs::remove_file(file.path());
+            // After a failure, the file is wiped with the draft.
+            let _ = fs::remove_file(file.path());
         }
     }
 }
@@ -329,9 +334,9 @@ impl<R: Read> Read for ArchiveInput<'_, R> {
         if count == 0 && !buffer.is_empty() {
             return Err(io::Error::other("it is cut off"));
         }
-        let left = self.allowance.get().checked_sub(count as u64);
+        let remaining = self.allowance.get().checked_sub(count as u64);
         self.allowance
-            .set(left.ok_or_else(|| io::Error::other("a header is larger than 1 MiB"))?);
+            .set(remaining.ok_or_else(|| io::Error::other("a header is larger than 1 MiB"))?);
         Ok(count)
     }
 }

@@ -104,16 +104,18 @@ impl Service {
         let Some(link) = link.filter(|link| link.is_comparison_due()) else {
             return;
         };
-        let _left_for_the_next_question = spawn_background(self, move |service| {
+        // If no thread starts, a later check compares the link.
+        let _ = spawn_background(self, move |service| {
             let Some(Ok(LinkNamespace {
-                end: Some(then), ..
+                end: Some(linked_port),
+                ..
             })) = link.made.get()
             else {
                 return;
             };
-            let now = guest(&service.server_dirs.of(server))
-                .and_then(|guest| ServerPort::of(guest.as_ref(), then.mac).ok());
-            if now.is_some_and(|now| now != *then) {
+            let current_port = guest(&service.server_dirs.of(server))
+                .and_then(|guest| ServerPort::of(guest.as_ref(), linked_port.mac).ok());
+            if current_port.is_some_and(|current_port| current_port != *linked_port) {
                 held(&service.private_links.0).retain(|_, other| !Arc::ptr_eq(other, &link));
             }
         });
@@ -207,11 +209,12 @@ impl Link {
                 end: None,
             });
         }
-        let end = ServerPort::of(guest.as_ref(), nic.mac)?;
-        let network = private_link::make(&end.port_name, end.mac, self.key.gateway)?;
+        let server_port = ServerPort::of(guest.as_ref(), nic.mac)?;
+        let network =
+            private_link::make(&server_port.port_name, server_port.mac, self.key.gateway)?;
         Ok(LinkNamespace {
             network: Arc::new(network),
-            end: Some(end),
+            end: Some(server_port),
         })
     }
 
@@ -284,8 +287,9 @@ impl Link {
 }
 
 impl ServerPort {
-    /// Reads a server's first NIC. `given` is used if the server does not report its MAC address.
-    fn of(guest: &dyn Guest, given: Mac) -> Result<Self, Problem> {
+    /// Reads a server's first NIC. `configured_mac` is used if the server does not report its MAC
+    /// address.
+    fn of(guest: &dyn Guest, configured_mac: Mac) -> Result<Self, Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let port = guest
             .ports(&links)?
@@ -295,7 +299,7 @@ impl ServerPort {
         Ok(Self {
             port_number: port.number,
             port_name: port.name.clone(),
-            mac: guest.state().mac.unwrap_or(given),
+            mac: guest.state().mac.unwrap_or(configured_mac),
         })
     }
 }

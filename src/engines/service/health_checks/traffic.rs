@@ -45,23 +45,24 @@ impl CheckTraffic {
         links: &[Link],
         traffic: &BTreeMap<u32, Traffic>,
     ) -> Option<Traffic> {
-        let of_port = *traffic.get(&port.number)?;
+        let port_traffic = *traffic.get(&port.number)?;
         let link = private_link::leading_to(links, port)
             .and_then(|link| Some((link.number, *traffic.get(&link.number)?)));
-        let known = held(&self.0).get(&server_dir.server).copied();
-        let before = known
+        let cached = held(&self.0).get(&server_dir.server).copied();
+        let before = cached
             .or_else(|| saved(server_dir))
             .filter(|tally| tally.port == port.number);
         let before = before.unwrap_or(Tally {
             port: port.number,
             ..Tally::default()
         });
-        let tally = before.after(of_port, link);
+        let tally = before.after(port_traffic, link);
         held(&self.0).insert(server_dir.server, tally);
         if before.of_checks.sent_bytes / SAVE_AFTER_BYTES
             != tally.of_checks.sent_bytes / SAVE_AFTER_BYTES
         {
-            let _stays_in_memory =
+            // After a failure, the tally stays in memory.
+            let _ =
                 records::replace_without_sync(&server_dir.folder.join(FILE), &(boot_id(), tally));
         }
         Some(tally.rest)
@@ -79,12 +80,12 @@ fn saved(server_dir: &ServerDir) -> Option<Tally> {
 
 impl Tally {
     /// Updates the tally with the counters of the port, and the index and counters of its link.
-    fn after(mut self, of_port: Traffic, link: Option<(u32, Traffic)>) -> Self {
-        if let Some((number, counted)) = link {
+    fn after(mut self, port_traffic: Traffic, link: Option<(u32, Traffic)>) -> Self {
+        if let Some((number, link_traffic)) = link {
             // What the link receives, the port sends.
             let now = Traffic {
-                received_bytes: counted.sent_bytes,
-                sent_bytes: counted.received_bytes,
+                received_bytes: link_traffic.sent_bytes,
+                sent_bytes: link_traffic.received_bytes,
             };
             let before = if number == self.link {
                 self.of_link
@@ -101,7 +102,7 @@ impl Tally {
         }
         self.rest = each(
             self.rest,
-            each(of_port, self.of_checks, u64::saturating_sub),
+            each(port_traffic, self.of_checks, u64::saturating_sub),
             u64::max,
         );
         self
@@ -109,10 +110,10 @@ impl Tally {
 }
 
 /// Combines two counts in each direction.
-fn each(one: Traffic, other: Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
+fn each(left: Traffic, right: Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
     Traffic {
-        received_bytes: combine(one.received_bytes, other.received_bytes),
-        sent_bytes: combine(one.sent_bytes, other.sent_bytes),
+        received_bytes: combine(left.received_bytes, right.received_bytes),
+        sent_bytes: combine(left.sent_bytes, right.sent_bytes),
     }
 }
 

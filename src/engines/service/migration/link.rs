@@ -79,33 +79,35 @@ pub(super) fn with_link<T>(
         .set_timeout(SILENCE_LIMIT)
         .failed_to("set up the connection")?;
     let (arrivals, messages) = mpsc::sync_channel(QUEUE_LENGTH);
-    let (beats, is_over) = mpsc::channel::<()>();
+    let (stop_sender, stop_receiver) = mpsc::channel::<()>();
     let link = &Link {
         session,
         messages: Mutex::new(messages),
         sockets: Mutex::default(),
         is_lost: AtomicBool::new(false),
     };
-    let beat = move || {
-        while is_over.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            let _noticed_by_the_reader = session.send(Frame::Data(vec![HEARTBEAT]));
+    let send_heartbeats = move || {
+        while stop_receiver.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            // The reading thread notices a lost connection.
+            let _ = session.send(Frame::Data(vec![HEARTBEAT]));
         }
     };
     let read = move || {
-        let _lost = link.read_frames(&arrivals);
+        // However the reading ends, the link is lost.
+        let _ = link.read_frames(&arrivals);
         link.is_lost.store(true, Ordering::SeqCst);
         // Close the sockets, so that QEMU does not wait for data that will never come.
         link.close_sockets();
     };
     thread::scope(|scope| {
-        let started = thread::Builder::new().spawn_scoped(scope, beat);
+        let started = thread::Builder::new().spawn_scoped(scope, send_heartbeats);
         let started = started.and_then(|_| thread::Builder::new().spawn_scoped(scope, read));
         let result = started
             .failed_to("start a thread")
             .and_then(|_| work(link, &Pumps(scope, link)));
         // Report a lost link as the cause, since QEMU only sees that its connection was closed.
         let result = result.map_err(|problem| link.check().err().unwrap_or(problem));
-        drop(beats);
+        drop(stop_sender);
         session.shut_down(Shutdown::Read);
         link.close_sockets();
         for message in held(&link.messages).iter() {
@@ -185,7 +187,7 @@ impl Link<'_> {
     fn pass_to_qemu(&self, channel: u8, bytes: &[u8]) -> io::Result<()> {
         let socket = held(&self.sockets)
             .iter()
-            .find(|(candidate, _)| *candidate == channel)
+            .find(|(socket_channel, _)| *socket_channel == channel)
             .map(|(_, socket)| socket.try_clone());
         match socket.ok_or(io::ErrorKind::InvalidData)??.write_all(bytes) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(error),
@@ -195,7 +197,8 @@ impl Link<'_> {
 
     fn close_sockets(&self) {
         for (_, socket) in held(&self.sockets).iter() {
-            let _best_effort = socket.shutdown(Shutdown::Both);
+            // Fails if the socket is already closed.
+            let _ = socket.shutdown(Shutdown::Both);
         }
     }
 }

@@ -28,8 +28,8 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
-        let _volume = lock(LockKind::Volume)?;
-        let _power = lock(LockKind::Power)?;
+        let _volume_lock = lock(LockKind::Volume)?;
+        let _power_lock = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         // Thaw the machine first, since the target would not know that it is frozen.
         agent::thaw_at(&server_dir)?;
@@ -40,7 +40,7 @@ impl Service {
         let (disk, qemu_disk) = pair()?;
         let (memory, qemu_memory) = pair()?;
         let disk_bytes = hardware.disk_bytes;
-        let sent = with_link(session, |link, pumps| {
+        let result = with_link(session, |link, pumps| {
             let check = || link.check();
             let never_cancel = || Ok(());
             pumps.start(disk, memory)?;
@@ -52,20 +52,20 @@ impl Service {
             }
             link.send(&Message::Mirrored)
                 .and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
-            let paused = side.send_memory(qemu_memory, &check)?;
-            link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
+            let paused_at = side.send_memory(qemu_memory, &check)?;
+            link.expect(&Message::Loaded, &|| migration::check_pause(paused_at))?;
             self.epochs.admit(epoch_token)?;
             // A power cut ends QEMU too, so the pause need not wait for this file to be synced.
             records::replace_without_sync(&Mark::HandedOver.path(&server_dir), &epoch_token.epoch)?;
             link.send(&Message::Go(
-                millis(paused.elapsed()).try_into().unwrap_or(u32::MAX),
+                millis(paused_at.elapsed()).try_into().unwrap_or(u32::MAX),
             ))
         });
         drop(side);
         if let Err(problem) = migration::give_up(&server_dir) {
             tracing::warn!("vps" = %epoch_token.server, "cannot clean up after a live move: {problem}");
         }
-        sent
+        result
     }
 }
 

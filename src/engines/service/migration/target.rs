@@ -55,8 +55,8 @@ impl Service {
     ) -> Result<(), Problem> {
         checks::check_definition(definition)?;
         let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
-        let _volume = lock(LockKind::Volume)?;
-        let _power = lock(LockKind::Power)?;
+        let _volume_lock = lock(LockKind::Volume)?;
+        let _power_lock = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         self.shutdown
             .allow_start()
@@ -114,23 +114,23 @@ impl Service {
         self.take_over_deadlines(epoch_token.server);
         self.filters.follow(&server_dir, definition)?;
         limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
-        let (memory, its_memory) = UnixStream::pair().failed_to("make a socket")?;
+        let (memory, qemu_memory) = UnixStream::pair().failed_to("make a socket")?;
         let mut side = Side::target(&server_dir)?;
-        let (idle, _its_end) = UnixStream::pair().failed_to("make a socket")?;
+        let (idle, _idle_peer) = UnixStream::pair().failed_to("make a socket")?;
         let mirror = if shared.is_some() {
             idle
         } else {
             side.open_disk()?
         };
-        side.expect_memory(its_memory)?;
+        side.expect_memory(qemu_memory)?;
         pumps.start(mirror, memory)?;
         link.send(&Message::Ready)?;
-        let is_there = || {
+        let require_running = || {
             guest(&server_dir)
                 .map(drop)
                 .ok_or_else(|| invalid("QEMU has ended at the target"))
         };
-        link.expect(&Message::Mirrored, &is_there)?;
+        link.expect(&Message::Mirrored, &require_running)?;
         // Sync the disk now, so that writing it out does not lengthen the machine's pause.
         File::open(volume.join(DISK))
             .and_then(|file| file.sync_all())
@@ -143,11 +143,11 @@ impl Service {
             .and(self.leases.allow_start(epoch_token.server))?;
         link.send(&Message::Loaded)
             .and_then(|()| side.close_mirror())?;
-        let Message::Go(millis) = link.receive(&is_there)? else {
+        let Message::Go(pause_millis) = link.receive(&require_running)? else {
             return Err(unexpected_message());
         };
         side.resume()?;
-        note_arrival(&server_dir, (epoch_token.epoch, millis))
+        note_arrival(&server_dir, (epoch_token.epoch, pause_millis))
     }
 
     pub(super) fn conclude(
@@ -155,8 +155,8 @@ impl Service {
         epoch_token: EpochToken,
         context: &CallContext,
     ) -> Result<Option<u32>, Problem> {
-        let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
-        let _power = self.lock(epoch_token, LockKind::Power, context)?;
+        let _volume_lock = self.lock(epoch_token, LockKind::Volume, context)?;
+        let _power_lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         self.settle_arrival(&server_dir)?;
         let arrival = records::read::<Arrival>(&Mark::Arrived.path(&server_dir))?;
@@ -181,10 +181,10 @@ impl Service {
         let Some(arrival) = records::read::<Arrival>(&Mark::Arriving.path(server_dir))? else {
             return Ok(());
         };
-        let noted = records::read(&Mark::Arrived.path(server_dir))?
+        let recorded_arrival = records::read(&Mark::Arrived.path(server_dir))?
             .filter(|(epoch, _): &Arrival| *epoch == arrival.0);
-        if noted.is_some() || migration::has_run(server_dir)? {
-            return note_arrival(server_dir, noted.unwrap_or(arrival));
+        if recorded_arrival.is_some() || migration::has_run(server_dir)? {
+            return note_arrival(server_dir, recorded_arrival.unwrap_or(arrival));
         }
         self.stop_locked(server_dir, std::time::Duration::ZERO)?;
         if let Some(pool) = self
@@ -203,20 +203,20 @@ fn note_arrival(server_dir: &ServerDir, arrival: Arrival) -> Result<(), Problem>
     records::remove(&Mark::Arriving.path(server_dir)).failed_to("note that the machine has arrived")
 }
 
-/// Receives the files beside the disk, which may have up to `room` bytes together.
-fn receive_files(link: &Link<'_>, draft: &Path, mut room: u64) -> Result<(), Problem> {
+/// Receives the files beside the disk, which may have up to `remaining_bytes` together.
+fn receive_files(link: &Link<'_>, draft: &Path, mut remaining_bytes: u64) -> Result<(), Problem> {
     let mut file = None;
-    let what = "write the machine's files";
+    let action = "write the machine's files";
     loop {
         match (link.receive(&|| Ok(()))?, &mut file) {
             (Message::File(name), _) if hardware::FILES.contains(&name.as_str()) => {
-                file = Some(File::create_new(draft.join(name)).failed_to(what)?);
+                file = Some(File::create_new(draft.join(name)).failed_to(action)?);
             }
             (Message::Part(bytes), Some(file)) => {
-                room = room
+                remaining_bytes = remaining_bytes
                     .checked_sub(bytes.len() as u64)
                     .ok_or_else(unexpected_message)?;
-                file.write_all(&bytes).failed_to(what)?;
+                file.write_all(&bytes).failed_to(action)?;
             }
             (Message::FilesSent, _) => return Ok(()),
             _ => return Err(unexpected_message()),

@@ -103,11 +103,13 @@ impl Hooks {
     /// The path of a hook, if only root can have put it there. A link could lead anywhere.
     pub(super) fn find(&self, name: &str) -> Result<PathBuf, Problem> {
         let path = self.folder.join(name);
-        let is_roots = |path| {
+        // The mask requires that the owner may execute, and that neither the group nor others may
+        // write.
+        let is_root_only = |path| {
             fs::symlink_metadata(path)
-                .is_ok_and(|found| found.uid() == 0 && found.mode() & 0o122 == 0o100)
+                .is_ok_and(|metadata| metadata.uid() == 0 && metadata.mode() & 0o122 == 0o100)
         };
-        if is_roots(&self.folder) && is_roots(&path) && path.is_file() {
+        if is_root_only(&self.folder) && is_root_only(&path) && path.is_file() {
             return Ok(path);
         }
         Err(missing(format!(
@@ -141,10 +143,10 @@ impl Hooks {
     }
 
     pub(super) fn results(&self) -> Vec<HookResult> {
-        let result = |(&(address, turn), attempts): (&(IpAddr, u64), &Attempts)| {
+        let result = |(&(address, generation), attempts): (&(IpAddr, u64), &Attempts)| {
             Some(HookResult {
                 address,
-                generation: turn,
+                generation,
                 problem: attempts.result.clone()?.err(),
             })
         };
@@ -169,24 +171,24 @@ impl Hooks {
                 .or_default()
                 .push((claim, claim_attempts));
         }
-        for (hook, mut all) in by_hook {
+        for (hook, mut hook_claims) in by_hook {
             let mut pace = paces.remove(hook).unwrap_or_default();
             let now = since_boot();
-            for (_, attempts) in all.iter_mut() {
+            for (_, attempts) in hook_claims.iter_mut() {
                 attempts.collect(&mut pace);
             }
-            let running = all
+            let running_count = hook_claims
                 .iter()
                 .filter(|(_, attempts)| attempts.running.is_some())
                 .count();
-            let waiting = all.iter_mut().filter(|(_, attempts)| {
+            let waiting = hook_claims.iter_mut().filter(|(_, attempts)| {
                 attempts.running.is_none() && attempts.result != Some(Ok(()))
             });
             if let Some((claim, attempts)) = waiting.min_by_key(|(_, attempts)| attempts.failures)
-                && running < MAX_RUNNING
+                && running_count < MAX_RUNNING
                 && pace.allows(
                     now,
-                    running,
+                    running_count,
                     routing.failing_hosts.saturating_add(1),
                     attempts.failures == 0,
                 )
@@ -201,7 +203,8 @@ impl Hooks {
                 }
             }
             self.attempts.extend(
-                all.into_iter()
+                hook_claims
+                    .into_iter()
                     .map(|(claim, attempts)| ((claim.address, claim.generation), attempts)),
             );
             self.paces.insert(hook.clone(), pace);

@@ -60,15 +60,15 @@ mod tests {
     fn requests(addresses: usize, hosts: u32, fault: u64) -> (usize, u64) {
         let mut pace = Pace::default();
         let mut count = 0;
-        let mut left = addresses;
+        let mut remaining = addresses;
         let mut now = Duration::ZERO;
-        while left > 0 {
+        while remaining > 0 {
             if pace.allows(now, 0, hosts, count < addresses) {
                 let has_succeeded = fault <= now.as_secs();
                 pace.start(now);
                 pace.end(now, has_succeeded);
                 count += 1;
-                left -= usize::from(has_succeeded);
+                remaining -= usize::from(has_succeeded);
             }
             now += Duration::from_millis(50);
         }

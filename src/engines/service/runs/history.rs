@@ -40,11 +40,11 @@ struct PastRun {
 
 impl History {
     /// Records an unrequested exit of the current run.
-    pub(super) fn end(&mut self, ended: Duration, cause: ExitCause, last_output: Vec<String>) {
-        let began = self.run.take().map_or(ended, |run| run.began);
+    pub(super) fn end(&mut self, ended_at: Duration, cause: ExitCause, last_output: Vec<String>) {
+        let began = self.run.take().map_or(ended_at, |run| run.began);
         self.endings.push(PastRun {
             began,
-            ended,
+            ended: ended_at,
             cause,
         });
         self.endings
@@ -135,21 +135,21 @@ mod tests {
                 vec![number.to_string()],
             );
         }
-        let seen = liveness(&history, 125);
+        let report = liveness(&history, 125);
         assert_eq!(
-            (seen.run_millis, seen.ending_count, seen.endings.len()),
+            (report.run_millis, report.ending_count, report.endings.len()),
             (None, 12, 10)
         );
-        assert_eq!(seen.endings[0].cause, ExitCause::Exit(3));
+        assert_eq!(report.endings[0].cause, ExitCause::Exit(3));
         assert_eq!(
-            seen.endings[9],
+            report.endings[9],
             RunExit {
                 ago_millis: 2_000,
                 ran_millis: 3_000,
                 cause: ExitCause::Exit(12)
             }
         );
-        assert_eq!(seen.last_output, ["12"]);
+        assert_eq!(report.last_output, ["12"]);
     }
 
     #[test]

@@ -41,8 +41,8 @@ pub(super) fn follow(
                 Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(reported))),
                 Event::Output(bytes) if bytes.is_empty() => {}
                 Event::Output(bytes) => {
-                    let _a_full_disk_costs_only_the_log =
-                        crate::console::append(&server_dir.folder, &bytes);
+                    // An error is ignored: a full disk costs only the log.
+                    let _ = crate::console::append(&server_dir.folder, &bytes);
                     console.extend(bytes);
                     console.drain(..console.len().saturating_sub(TAIL_BYTES));
                 }

@@ -107,18 +107,18 @@ impl OomKills {
     /// includes a first process that is a shell, and exits because its program was killed.
     pub(super) fn explains(
         &mut self,
-        id: u32,
+        pid: u32,
         name: &str,
         cause: ExitCause,
-        ended: Duration,
+        ended_at: Duration,
     ) -> bool {
         self.read_new();
         let is_kill = [ExitCause::Signal(SIGKILL), ExitCause::Exit(128 + SIGKILL)].contains(&cause);
         self.kills
             .iter()
-            .filter(|(at, _)| ended < *at + KILL_LASTS)
+            .filter(|(at, _)| ended_at < *at + KILL_LASTS)
             .any(|(_, victim)| match victim {
-                Victim::Process(killed) => *killed == id,
+                Victim::Process(killed) => *killed == pid,
                 Victim::InContainer(container) => is_kill && container.starts_with(name),
             })
     }
@@ -157,16 +157,16 @@ fn program_in(record: &str) -> String {
     let name = record
         .rsplit_once(",pid=")
         .and_then(|(head, _)| head.rsplit_once(",task="));
-    let plain = |candidate: char| {
-        if candidate.is_ascii_alphanumeric() || "-_.".contains(candidate) {
-            candidate
+    let sanitize = |character: char| {
+        if character.is_ascii_alphanumeric() || "-_.".contains(character) {
+            character
         } else {
             '?'
         }
     };
     name.map_or("a program".to_owned(), |(_, name)| {
         name.chars()
-            .map(plain)
+            .map(sanitize)
             .take(MAX_PROGRAM_CHARACTERS)
             .collect()
     })

@@ -14,11 +14,11 @@ use crate::stores::{VolumeStore, manifests};
 impl Service {
     pub(super) fn inherit(
         &self,
-        wanted: &OrphanedImage,
+        orphan: &OrphanedImage,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        match self.clear_image(wanted, context) {
-            Ok(false) if wanted.keep_as.is_some() => Err(missing("the image has no volume")),
+        match self.clear_image(orphan, context) {
+            Ok(false) if orphan.keep_as.is_some() => Err(missing("the image has no volume")),
             // Do not pass on `Missing`, which would tell the host that there was nothing to keep.
             Err(problem) if problem.code == ProblemCode::Missing => Err(failed(problem)),
             result => result.map(drop),
@@ -26,16 +26,16 @@ impl Service {
     }
 
     /// Cleans up the image, and returns whether it has the wanted snapshot.
-    fn clear_image(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<bool, Problem> {
+    fn clear_image(&self, orphan: &OrphanedImage, context: &CallContext) -> Result<bool, Problem> {
         // Leave the server's own locks free, so that a stalled Ceph blocks none of its copies.
-        let server = wanted.epoch_token.server;
-        let pool = self.pools.shared(&wanted.pool)?;
+        let server = orphan.epoch_token.server;
+        let pool = self.pools.shared(&orphan.pool)?;
         let other_id = ServerId::new(server.get().map(|byte| !byte));
         let _lock = self.locks.take(other_id, LockKind::Volume, context)?;
-        let Some(store) = pool.inherit(wanted)? else {
+        let Some(store) = pool.inherit(orphan)? else {
             return Ok(false);
         };
-        if let Some((point, _)) = wanted.keep_as.zip(store.volume(server)?) {
+        if let Some((point, _)) = orphan.keep_as.zip(store.volume(server)?) {
             self.snapshot_unused(store.as_ref(), server, point, other_id, context)?;
         }
         store
@@ -44,7 +44,7 @@ impl Service {
         let is_kept = store
             .snapshots(server)?
             .iter()
-            .any(|snapshot| Some(snapshot.point) == wanted.keep_as);
+            .any(|snapshot| Some(snapshot.point) == orphan.keep_as);
         drop(store);
         pool.remove_if_empty(server, true).map(|()| is_kept)
     }
@@ -61,7 +61,7 @@ impl Service {
     ) -> Result<(), Problem> {
         let mut server_dir = self.server_dirs.of(other_id);
         server_dir.server = server;
-        let taken = engine(store.kind().engine()).snapshot(&server_dir, store, point, context);
-        taken.and(files::remove(&server_dir.folder))
+        let result = engine(store.kind().engine()).snapshot(&server_dir, store, point, context);
+        result.and(files::remove(&server_dir.folder))
     }
 }

@@ -42,15 +42,15 @@ pub(super) fn with_advisor<T>(
     prefix: &str,
     transfer: impl FnOnce(&mut Advisor) -> T,
 ) -> T {
-    let (batches, waiting) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
+    let (batches, receiver) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
     thread::scope(|scope| {
         // If the thread cannot start, the transfer still works, only without the cache advice.
         let _ = thread::Builder::new().spawn_scoped(scope, move || {
-            let large = waiting
+            let large_files = receiver
                 .into_iter()
                 .flatten()
                 .filter(|(_, (bytes, _))| *bytes >= MIN_FILE_BYTES);
-            for (path, (_, end)) in large {
+            for (path, (_, end)) in large_files {
                 // An error is ignored, since the stream may have renamed the file by now.
                 let _ = advise(folder, &[prefix.as_bytes(), b"/", &path].concat(), end);
             }
@@ -72,8 +72,8 @@ impl Advisor {
             bytes,
         }: Chunk<'_>,
     ) {
-        let passed = self.batch.entry(path.to_vec()).or_default();
-        *passed = (passed.0 + bytes, offset.saturating_add(bytes as u64));
+        let progress = self.batch.entry(path.to_vec()).or_default();
+        *progress = (progress.0 + bytes, offset.saturating_add(bytes as u64));
         self.bytes += bytes;
         if self.bytes >= BATCH_BYTES || self.batch.len() >= BATCH_FILES {
             self.bytes = 0;
@@ -86,13 +86,13 @@ impl Advisor {
 /// hostile.
 fn advise(folder: &File, path: &[u8], end: u64) -> io::Result<()> {
     let flags = OFlags::PATH | OFlags::CLOEXEC;
-    let inside = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
+    let resolve_flags = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
     let file = records::reopen_regular_file(&rustix::fs::openat2(
         folder,
         path,
         flags,
         Mode::empty(),
-        inside,
+        resolve_flags,
     )?)?;
     Ok(rustix::fs::fadvise(
         file,

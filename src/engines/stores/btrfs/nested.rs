@@ -64,10 +64,10 @@ pub(super) fn capture(
                 .map(|part| scope.spawn(|| part.capture(top, folder)))
                 .collect();
             batch.iter().zip(threads).try_for_each(|(part, thread)| {
-                let taken = thread
+                let result = thread
                     .join()
                     .unwrap_or_else(|_| Err(problem::failed("its thread has failed")));
-                taken.map_err(|problem| part.error_with_path(&problem))
+                result.map_err(|problem| part.error_with_path(&problem))
             })
         })?;
     }
@@ -80,7 +80,7 @@ pub(super) fn reserve_inode_numbers(
     folder: &Path,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let whole =
+    let volume_snapshot =
         File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
     let mut count = command("du");
     count
@@ -91,7 +91,7 @@ pub(super) fn reserve_inode_numbers(
         .next()
         .and_then(|word| word.parse().ok());
     let count = count.ok_or_else(|| problem::failed("`du` gives no number of files"))?;
-    skip_inode_numbers(volume, &whole, count, context)
+    skip_inode_numbers(volume, &volume_snapshot, count, context)
         .map_err(failed("prepare the copies of subvolumes"))
 }
 
@@ -102,10 +102,10 @@ pub(super) fn copy_into_snapshot(
     parts: &[NestedSubvolume],
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let whole =
+    let volume_snapshot =
         File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
     parts.iter().try_for_each(|part| {
-        part.copy_into_snapshot(&whole, folder, context)
+        part.copy_into_snapshot(&volume_snapshot, folder, context)
             .map_err(|problem| part.error_with_path(&problem))
     })
 }
@@ -116,19 +116,19 @@ pub(super) fn copy_into_snapshot(
 /// that the guest creates at that moment.
 fn skip_inode_numbers(
     volume: &Path,
-    whole: &File,
+    volume_snapshot: &File,
     count: u64,
     context: &CallContext,
 ) -> io::Result<()> {
-    let next = |folder: &File| {
+    let next_inode = |folder: &File| {
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
         File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?)
             .metadata()
             .map(|file| file.ino())
     };
     let volume = File::open(volume)?;
-    let last = next(whole)?.saturating_add(count);
-    while next(&volume)? < last {
+    let last_inode = next_inode(volume_snapshot)?.saturating_add(count);
+    while next_inode(&volume)? < last_inode {
         context.check().map_err(io::Error::other)?;
     }
     Ok(rustix::fs::syncfs(volume)?)
@@ -142,20 +142,20 @@ impl NestedSubvolume {
     }
 
     fn capture(&self, volume: &File, folder: &Path) -> Result<(), Problem> {
-        let open = open_beneath(volume, &self.path).map_err(failed("open it"))?;
-        btrfs_calls::snapshot(&open, &self.snapshot(folder), true)
+        let subvolume = open_beneath(volume, &self.path).map_err(failed("open it"))?;
+        btrfs_calls::snapshot(&subvolume, &self.snapshot(folder), true)
             .map_err(failed("take its snapshot"))
     }
 
     fn copy_into_snapshot(
         &self,
-        whole: &File,
+        volume_snapshot: &File,
         folder: &Path,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let source = self.snapshot(folder);
-        let place = self
-            .replace_stub(whole, &source)
+        let target_folder = self
+            .replace_stub(volume_snapshot, &source)
             .map_err(failed("make its folder"))?;
         let mut copy = command("cp");
         // Without `--preserve=xattr`, `cp` silently skips attributes that it cannot copy.
@@ -166,33 +166,35 @@ impl NestedSubvolume {
             "--no-target-directory",
         ]);
         run(
-            copy.arg(source).arg(format!("{INPUT}/.")).stdin(place),
+            copy.arg(source)
+                .arg(format!("{INPUT}/."))
+                .stdin(target_folder),
             context,
         )
         .map(drop)
     }
 
     /// Replaces the subvolume's stub with an empty folder.
-    fn replace_stub(&self, whole: &File, source: &Path) -> io::Result<File> {
+    fn replace_stub(&self, volume_snapshot: &File, source: &Path) -> io::Result<File> {
         let (parent, name) = self
             .path
             .parent()
             .zip(self.path.file_name())
             .ok_or(io::ErrorKind::NotFound)?;
-        let parent = open_beneath(whole, &Path::new(".").join(parent))?;
-        let before = parent.metadata()?;
+        let parent = open_beneath(volume_snapshot, &Path::new(".").join(parent))?;
+        let parent_metadata = parent.metadata()?;
         rustix::fs::unlinkat(&parent, name, AtFlags::REMOVEDIR)?;
         rustix::fs::mkdirat(&parent, name, Mode::RWXU)?;
         parent.set_times(
             FileTimes::new()
-                .set_accessed(before.accessed()?)
-                .set_modified(before.modified()?),
+                .set_accessed(parent_metadata.accessed()?)
+                .set_modified(parent_metadata.modified()?),
         )?;
-        let place = open_beneath(&parent, Path::new(name))?;
+        let target_folder = open_beneath(&parent, Path::new(name))?;
         // Copy the NOCOW flag: new files inherit it, and a reflink needs it equal on both files.
         let no_cow = rustix::fs::ioctl_getflags(File::open(source)?)? & IFlags::NOCOW;
-        rustix::fs::ioctl_setflags(&place, no_cow)?;
-        Ok(place)
+        rustix::fs::ioctl_setflags(&target_folder, no_cow)?;
+        Ok(target_folder)
     }
 
     fn error_with_path(&self, problem: &Problem) -> Problem {
@@ -210,6 +212,6 @@ impl NestedSubvolume {
 
 fn open_beneath(folder: &File, path: &Path) -> io::Result<File> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
-    let inside = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
-    Ok(rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?.into())
+    let resolve_flags = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
+    Ok(rustix::fs::openat2(folder, path, flags, Mode::empty(), resolve_flags)?.into())
 }

@@ -76,9 +76,10 @@ impl Quotas {
     /// Debian 13's kernel charges the change to the path's subvolume, and refuses it in a full one.
     pub(super) fn lift(&self, subvolume: &Path) {
         if self.sysfs().map_or(true, Sysfs::has_quotas)
-            && let Ok(found) = subvolumes::describe(subvolume)
+            && let Ok(described) = subvolumes::describe(subvolume)
         {
-            let _fails_without_quotas = self.set_limit(found.id, None);
+            // Fails if quotas are off.
+            let _ = self.set_limit(described.id, None);
         }
     }
 
@@ -100,7 +101,7 @@ impl Quotas {
         let mut volumes = held(&self.volumes);
         let sysfs = self.require_valid_counts()?;
         volumes.retain(|_, volume| {
-            subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.top_id)
+            subvolumes::describe(&volume.folder).is_ok_and(|current| current.id == volume.top_id)
         });
         let mut quotas = Vec::new();
         for (server, folder) in wanted {
@@ -117,7 +118,8 @@ impl Quotas {
     /// The bytes that count against a volume's limit, and how many of them no snapshot shares;
     /// `None` while btrfs is still counting.
     pub(super) fn use_of(&self, folder: PathBuf) -> Option<(u64, u64)> {
-        let _one_switches_quotas_on = held(&self.volumes);
+        // The lock lets only one caller switch quotas on.
+        let _guard = held(&self.volumes);
         let sysfs = self.require_valid_counts().ok()?;
         if self.is_rescanning() != Ok(false) {
             return None;
@@ -149,8 +151,8 @@ impl Quotas {
                 let headroom = bytes.saturating_sub(parts.iter().map(|part| part.used_bytes).sum());
                 let count = parts.len() as u64;
                 let mut rest = headroom;
-                for (others, part) in (1..=count).rev().zip(parts) {
-                    let share = rest / others;
+                for (parts_left, part) in (1..=count).rev().zip(parts) {
+                    let share = rest / parts_left;
                     rest -= share;
                     self.limit(part.id, part.used_bytes + share)?;
                 }
@@ -174,16 +176,19 @@ impl Quotas {
         else {
             return work();
         };
-        let _work_says_what_fails = self.limit(id, limit.max(used_bytes + SLACK_BYTES));
+        // If this fails, `work` reports the lack of space.
+        let _ = self.limit(id, limit.max(used_bytes + SLACK_BYTES));
         let result = work();
-        let _corrected_by_the_next_round = self.limit(id, limit);
+        // After a failure, the next round corrects the limit.
+        let _ = self.limit(id, limit);
         result
     }
 
     /// Removes the groups of deleted subvolumes, which older kernels keep for ever.
     pub(super) fn sweep(&self) {
         if self.marker.exists() {
-            let _fails_for_groups_in_use = btrfs(&["qgroup", "clear-stale"], &self.home);
+            // Fails for the groups that are in use.
+            let _ = btrfs(&["qgroup", "clear-stale"], &self.home);
         }
     }
 
@@ -216,7 +221,8 @@ impl Quotas {
             ));
         }
         if sysfs.is_inconsistent() {
-            let _fails_while_one_runs = btrfs(&["quota", "rescan"], &self.home);
+            // Fails while a rescan is running.
+            let _ = btrfs(&["quota", "rescan"], &self.home);
             return Err(still_counting());
         }
         Ok(sysfs)
@@ -258,10 +264,10 @@ fn sum_of(server: ServerId, parts: &[Qgroup]) -> Option<Quota> {
     let used_bytes = sum(|part| part.used_bytes);
     let limit = sum(|part| part.limit_bytes.unwrap_or(part.used_bytes));
     let limit_bytes = parts.first()?.limit_bytes.map(|_| limit);
-    let least = limit.saturating_sub(used_bytes) / parts.len() as u64 / 2;
+    let min_headroom = limit.saturating_sub(used_bytes) / parts.len() as u64 / 2;
     let is_short = |part: &Qgroup| {
         part.limit_bytes
-            .is_none_or(|limit_byte| limit_byte.saturating_sub(part.used_bytes) < least)
+            .is_none_or(|part_limit| part_limit.saturating_sub(part.used_bytes) < min_headroom)
     };
     Some(Quota {
         server,

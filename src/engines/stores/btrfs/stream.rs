@@ -52,7 +52,8 @@ pub(super) struct Chunk<'a> {
     pub(super) bytes: usize,
 }
 
-/// A writer that passes an outgoing stream on unchanged, and reports most of its chunks to `seen`.
+/// A writer that passes an outgoing stream on unchanged, and reports most of its chunks to a
+/// callback.
 pub(super) struct ChunkReporter<'a, F> {
     out: &'a mut dyn Write,
     seen: F,
@@ -86,13 +87,13 @@ pub(super) fn full_size(input: &mut dyn BufRead, context: &CallContext) -> io::R
 }
 
 /// Passes on the stream of one snapshot, with `base_copy` in place of its base. Refuses a stream
-/// that names any other subvolume. `seen` gets most of its chunks.
+/// that names any other subvolume. `on_chunk` gets most of its chunks.
 pub(super) fn validate_and_forward(
     input: &mut dyn BufRead,
     out: &mut dyn Write,
     announced: &StreamHeader,
     base_copy: Option<Guid>,
-    mut seen: impl FnMut(Chunk<'_>),
+    mut on_chunk: impl FnMut(Chunk<'_>),
 ) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(WRITE_BUFFER_BYTES, out);
     read_stream_start(input)?;
@@ -104,9 +105,9 @@ pub(super) fn validate_and_forward(
     });
     loop {
         if expected.is_none() {
-            let run = unchanged_commands(input.fill_buf()?, &mut seen);
-            out.write_all(run)?;
-            let count = run.len();
+            let unchanged = unchanged_commands(input.fill_buf()?, &mut on_chunk);
+            out.write_all(unchanged)?;
+            let count = unchanged.len();
             input.consume(count);
         }
         let head = read_head(input)?;
@@ -135,8 +136,8 @@ pub(super) fn validate_and_forward(
 
 /// The leading whole commands that need no change. They are written at once, so that the receiver
 /// wakes only once.
-fn unchanged_commands<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] {
-    let mut rest = ready;
+fn unchanged_commands<'a>(buffered: &'a [u8], on_chunk: &mut impl FnMut(Chunk<'_>)) -> &'a [u8] {
+    let mut rest = buffered;
     loop {
         let mut after = rest;
         let plain = read_head(&mut after)
@@ -144,14 +145,14 @@ fn unchanged_commands<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> 
             .filter(|head| !matches!(head.number, SUBVOLUME | SNAPSHOT | CLONE | END));
         let Some(head) = plain else { break };
         if let Some(chunk) = parse_chunk(&head, after) {
-            seen(chunk);
+            on_chunk(chunk);
         }
         let Some(next) = after.get(head.length as usize..) else {
             break;
         };
         rest = next;
     }
-    ready.split_at(ready.len() - rest.len()).0
+    buffered.split_at(buffered.len() - rest.len()).0
 }
 
 /// The chunk of a write command, if `after` holds its attributes up to the start of the data.
@@ -196,11 +197,14 @@ impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
             self.to_skip = 0;
             if self.head.len() == HEAD_BYTES as usize {
                 // After a header that cannot be parsed, the rest of the stream is not inspected.
-                let found = read_head(&mut self.head.as_slice()).ok();
-                if let Some(chunk) = found.as_ref().and_then(|head| parse_chunk(head, rest)) {
+                let parsed_head = read_head(&mut self.head.as_slice()).ok();
+                if let Some(chunk) = parsed_head
+                    .as_ref()
+                    .and_then(|head| parse_chunk(head, rest))
+                {
                     (self.seen)(chunk);
                 }
-                self.to_skip = found.map_or(usize::MAX, |head| head.length as usize);
+                self.to_skip = parsed_head.map_or(usize::MAX, |head| head.length as usize);
                 self.head.clear();
             }
         }
@@ -309,23 +313,23 @@ fn encode(number: u16, attributes: &Attributes) -> Vec<u8> {
         body.extend([number.to_le_bytes(), (value.len() as u16).to_le_bytes()].as_flattened());
         body.extend(value);
     }
-    let with = |sum: u32| {
+    let with_checksum = |checksum: u32| {
         [
             &(body.len() as u32).to_le_bytes()[..],
             &number.to_le_bytes(),
-            &sum.to_le_bytes(),
+            &checksum.to_le_bytes(),
             &body,
         ]
         .concat()
     };
     // The CRC-32C of btrfs neither starts from all ones nor inverts the result.
-    with(!crc32c::crc32c_append(!0, &with(0)))
+    with_checksum(!crc32c::crc32c_append(!0, &with_checksum(0)))
 }
 
 fn copy(input: &mut dyn BufRead, out: &mut dyn Write, mut length: usize) -> io::Result<()> {
     while length > 0 {
-        let ready = input.fill_buf()?;
-        let chunk = ready.get(..length).unwrap_or(ready);
+        let buffered = input.fill_buf()?;
+        let chunk = buffered.get(..length).unwrap_or(buffered);
         if chunk.is_empty() {
             return Err(refuse("it ends within a command"));
         }

@@ -70,17 +70,17 @@ pub(super) fn paths_in(volume: &Path) -> Result<Vec<PathBuf>, Problem> {
     let pool = open(volume)?;
     let mut paths = Vec::<(u64, PathBuf)>::new();
     for (parent, Child { id, folder, name }) in below(&pool, describe(volume)?.id)? {
-        let inside = btrfs_calls::path_of(&pool, parent, folder).map_err(|error| {
+        let path_in_parent = btrfs_calls::path_of(&pool, parent, folder).map_err(|error| {
             let name = quoted(Path::new("…").join(&name).display());
             invalid(format!(
                 "cannot copy the subvolume {name} of the volume; give it a shorter path: {error}"
             ))
         })?;
-        let above = paths
+        let parent_path = paths
             .iter()
             .find(|(path, _)| *path == parent)
             .map_or(Path::new(""), |(_, path)| path);
-        paths.push((id, above.join(inside).join(name)));
+        paths.push((id, parent_path.join(path_in_parent).join(name)));
     }
     if !paths.is_empty()
         && let Some(mount) = files::mount_in(volume)?

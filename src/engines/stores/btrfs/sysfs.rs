@@ -43,14 +43,14 @@ impl Sysfs {
         );
         // A name in /dev/mapper is a link to the kernel's name.
         let source = source.canonicalize().unwrap_or(source);
-        let mut all = fs::read_dir("/sys/fs/btrfs")
+        let mut file_systems = fs::read_dir("/sys/fs/btrfs")
             .into_iter()
             .flatten()
             .flatten()
             .map(|entry| entry.path());
         let found = source
             .file_name()
-            .and_then(|name| all.find(|path| path.join("devices").join(name).exists()));
+            .and_then(|name| file_systems.find(|path| path.join("devices").join(name).exists()));
         found
             .map(Self)
             .ok_or_else(|| failed(format!("/sys/fs/btrfs does not show {}", folder.display())))

@@ -28,9 +28,9 @@ pub(in crate::stores) struct BtrfsDisks {
     pub(in crate::stores) is_of_setup: bool,
 }
 
-fn ask(program: &str, words: &[&str], subject: &Path) -> Result<String, Problem> {
+fn ask(program: &str, arguments: &[&str], subject: &Path) -> Result<String, Problem> {
     run(
-        command(program).args(words).arg(subject),
+        command(program).args(arguments).arg(subject),
         &CallContext::default(),
     )
 }
@@ -63,8 +63,8 @@ impl BtrfsDisks {
         })
     }
 
-    fn ask(&self, words: &[&str]) -> Result<String, Problem> {
-        ask("btrfs", words, &self.folder)
+    fn ask(&self, arguments: &[&str]) -> Result<String, Problem> {
+        ask("btrfs", arguments, &self.folder)
     }
 
     fn layout(&self) -> Result<Layout, Problem> {
@@ -120,7 +120,8 @@ impl BtrfsDisks {
             .join(uuid.unwrap_or_default())
             .join("devinfo");
         for number in files::names(&disks).unwrap_or_default() {
-            let _may_be_unknown = fs::write(
+            // Fails if the kernel does not have this setting.
+            let _ = fs::write(
                 disks.join(number).join("scrub_speed_max"),
                 bytes.to_string(),
             );
@@ -129,10 +130,10 @@ impl BtrfsDisks {
 
     /// Runs `btrfs`, and calls `watch` every second. No signal can end the program while it waits
     /// for the kernel.
-    fn work(&self, words: &[&str], watch: impl Fn()) -> Result<String, Problem> {
+    fn work(&self, arguments: &[&str], watch: impl Fn()) -> Result<String, Problem> {
         let mut next = Instant::now() + STATUS_INTERVAL;
         run_watched(
-            command("btrfs").args(words).arg(&self.folder),
+            command("btrfs").args(arguments).arg(&self.folder),
             &CallContext::default(),
             || {
                 if next <= Instant::now() {
@@ -179,14 +180,16 @@ impl Disks for BtrfsDisks {
         File::open(&self.folder)
             .and_then(|file| Ok(rustix::fs::syncfs(file)?))
             .failed_to("sync the pool")?;
-        let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
+        // Fails if no scrub is running, which is usual.
+        let _ = self.ask(&["scrub", "cancel"]);
         let layout = self.layout()?;
         let status = || self.ask(&["scrub", "status", "-R"]);
         let copies = layout.condition().disks.len().min(2) as u64;
         self.limit_speed(if is_throttled { THROTTLED_BYTES } else { 0 });
-        let ended = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
+        let result = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
             if context.check().is_err() {
-                let _may_have_ended = self.ask(&["scrub", "cancel"]);
+                // Fails if the scrub has ended.
+                let _ = self.ask(&["scrub", "cancel"]);
             } else if let Some(done) = status()
                 .ok()
                 .and_then(|text| labelled_number(&text, "data_bytes_scrubbed:"))
@@ -199,15 +202,15 @@ impl Disks for BtrfsDisks {
         });
         self.limit_speed(0);
         context.check()?;
-        match ended {
+        match result {
             Err(problem) if problem.detail.contains("uncorrectable errors") => {
                 Ok(Scrubbed::Damaged)
             }
             Err(problem) => Err(problem),
-            Ok(said) if !said.contains("finished") => {
+            Ok(output) if !output.contains("finished") => {
                 Err(failed("the scrub was cancelled by another program"))
             }
-            Ok(said) if Some(0) < labelled_number(&said, "corrected_errors:") => {
+            Ok(output) if Some(0) < labelled_number(&output, "corrected_errors:") => {
                 Ok(Scrubbed::Repaired)
             }
             Ok(_) => Ok(Scrubbed::Clean),
@@ -246,7 +249,8 @@ impl Disks for BtrfsDisks {
 
     fn replace(&self, old: &Disk, new: &str, context: &CallContext) -> Result<(), Problem> {
         let bytes = self.layout()?.used_bytes();
-        let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
+        // Fails if no scrub is running, which is usual.
+        let _ = self.ask(&["scrub", "cancel"]);
         self.limit_speed(0);
         // With `-r` the old disk is read only for what has no other good copy.
         self.work(&["replace", "start", "-B", "-r", &old.id, new], || {
@@ -275,27 +279,27 @@ impl Mirror {
     /// Mounts the file system if it lacks exactly one disk, and returns whether it did. With all
     /// disks present, mounting is systemd's work, or an administrator has unmounted it on purpose.
     pub(in crate::stores) fn mount_degraded(&self) -> Result<bool, Problem> {
-        let place = Path::new(&self.mount_point);
+        let mount_point = Path::new(&self.mount_point);
         let token = format!("UUID={}", self.uuid);
-        if files::is_mounted(place) {
+        if files::is_mounted(mount_point) {
             return Ok(false);
         }
-        let words = [
+        let arguments = [
             "--cache-file",
             "/dev/null",
             "--output",
             "device",
             "--match-token",
         ];
-        let found = ask("blkid", &words, Path::new(&token)).unwrap_or_default();
-        let found = Vec::from_iter(
-            found
+        let members = ask("blkid", &arguments, Path::new(&token)).unwrap_or_default();
+        let members = Vec::from_iter(
+            members
                 .lines()
                 .filter_map(|disk| Some((disk, superblock(disk)?))),
         );
         // Skip disks that have missed writes: mounting one would roll back every server's data.
         let current = Vec::from_iter(
-            found
+            members
                 .iter()
                 .filter(|(_, (_, commit))| self.generation <= *commit),
         );
@@ -316,7 +320,7 @@ impl Mirror {
                 &format!("degraded,noatime{devices}"),
                 first,
             ],
-            place,
+            mount_point,
         )
         .map(|_| true)
     }

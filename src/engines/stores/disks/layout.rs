@@ -37,15 +37,15 @@ impl Layout {
     pub(super) fn parse([usage, stats, df]: [&str; 3], is_of_setup: bool) -> Self {
         let mut devices = Vec::from_iter(usage.split("\n\n").filter_map(device));
         let count = |name: &Option<String>, ending: &str| -> u64 {
-            let start = format!("[{}].", name.as_deref().unwrap_or_default());
+            let prefix = format!("[{}].", name.as_deref().unwrap_or_default());
             let rows = stats
                 .lines()
-                .filter_map(|line| line.strip_prefix(&start)?.split_once(' '));
+                .filter_map(|line| line.strip_prefix(&prefix)?.split_once(' '));
             rows.filter(|row| row.0.ends_with(ending))
                 .filter_map(|row| row.1.trim().parse::<u64>().ok())
                 .sum()
         };
-        let wrong = Vec::from_iter(
+        let corruption_counts = Vec::from_iter(
             devices
                 .iter()
                 .map(|device| count(&device.disk.name, "corruption_errs")),
@@ -53,15 +53,15 @@ impl Layout {
         for (index, Device { disk, .. }) in devices.iter_mut().enumerate() {
             // Checksum errors count only if a disk has far more than the others. A guest can cause
             // some with direct writes, but those appear on every disk.
-            let others = wrong
+            let max_of_others = corruption_counts
                 .iter()
                 .enumerate()
                 .filter(|entry| entry.0 != index)
                 .map(|entry| *entry.1)
                 .max();
-            let checksum_errors = wrong
-                .get(index)
-                .filter(|wrong| others.is_some_and(|most| most < **wrong / 2));
+            let checksum_errors = corruption_counts.get(index).filter(|corruption_counts| {
+                max_of_others.is_some_and(|other_count| other_count < **corruption_counts / 2)
+            });
             disk.errors = count(&disk.name, "_io_errs")
                 + count(&disk.name, "generation_errs")
                 + checksum_errors.unwrap_or(&0);
@@ -90,12 +90,12 @@ impl Layout {
     pub(super) fn conversions(&self) -> Vec<String> {
         let option = |(letter, kinds): (char, &[&'static str])| {
             let profiles = || self.of(kinds).map(|group| group.profile.as_str());
-            let wanted = profiles()
+            let target_profile = profiles()
                 .find(|profile| REDUNDANT.contains(profile))
                 .or(self.is_mirror.then_some("raid1"))?;
             profiles()
                 .any(|profile| !REDUNDANT.contains(&profile))
-                .then(|| format!("-{letter}convert={wanted},soft"))
+                .then(|| format!("-{letter}convert={target_profile},soft"))
         };
         [('d', &["Data"][..]), ('m', &["Metadata", "System"])]
             .into_iter()
@@ -109,19 +109,20 @@ impl Layout {
         let chunk =
             (self.devices.iter().map(|device| device.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
         let mut free = Vec::from_iter(self.devices.iter().map(|device| device.unallocated_bytes));
-        free.sort_unstable_by(|one, other| other.cmp(one));
+        free.sort_unstable_by(|left, right| right.cmp(left));
         let is_mirrored = self
             .of(&["Metadata"])
             .any(|group| REDUNDANT.contains(&group.profile.as_str()));
-        let room = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
+        let unallocated = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
         let sum = |kind, field: fn(&Group) -> u64| self.of(&[kind]).map(field).sum::<u64>();
         let slack = sum("Data", |group| {
             group.total_bytes.saturating_sub(group.used_bytes)
         });
-        let taken = sum("Metadata", |group| group.used_bytes)
+        let metadata_used = sum("Metadata", |group| group.used_bytes)
             + sum("GlobalReserve", |group| group.total_bytes);
-        let is_tight = sum("Metadata", |group| group.total_bytes) / 100 * METADATA_PERCENT < taken;
-        is_tight && room < chunk && 2 * chunk <= slack
+        let is_tight =
+            sum("Metadata", |group| group.total_bytes) / 100 * METADATA_PERCENT < metadata_used;
+        is_tight && unallocated < chunk && 2 * chunk <= slack
     }
 
     /// The bytes that one disk of a mirror holds.

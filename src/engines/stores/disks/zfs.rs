@@ -61,7 +61,7 @@ impl Disks for ZfsDisks {
     /// Scrubs without throttling, since ZFS itself gives other I/O priority.
     fn scrub(&self, _is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
         self.await_scan(context)?;
-        let before = self.condition()?.errors();
+        let errors_before = self.condition()?.errors();
         self.zpool(&["scrub"], &[])?;
         let status = self
             .await_scan(context)
@@ -71,7 +71,7 @@ impl Disks for ZfsDisks {
         }
         Ok(match status.contains("No known data errors") {
             false => Scrubbed::Damaged,
-            true if before < self.condition()?.errors() => Scrubbed::Repaired,
+            true if errors_before < self.condition()?.errors() => Scrubbed::Repaired,
             true => Scrubbed::Clean,
         })
     }
@@ -106,8 +106,8 @@ fn disks_in(status: &str) -> Vec<Disk> {
     let rows = Vec::from_iter(table.take_while(|line| !line.trim().is_empty()));
     let depth = |line: &str| line.len() - line.trim_start().len();
     let leaf = |(index, line): (usize, &&str)| {
-        let words = Vec::from_iter(line.split_whitespace());
-        let [id, state, read, write, checksum, ..] = words.as_slice() else {
+        let columns = Vec::from_iter(line.split_whitespace());
+        let [id, state, read, write, checksum, ..] = columns.as_slice() else {
             return None;
         };
         // Large counts are written like 4.8K.
@@ -144,13 +144,13 @@ mod tests {
 \t  sdd       AVAIL
 
 errors: No known data errors";
-        let shown = Vec::from_iter(
+        let disks = Vec::from_iter(
             disks_in(status)
                 .into_iter()
                 .map(|disk| (disk.id, disk.name.is_some(), disk.errors)),
         );
         assert_eq!(
-            shown,
+            disks,
             [
                 ("sdb".to_owned(), true, 1_025),
                 ("8412".to_owned(), false, 0)

@@ -34,7 +34,7 @@ struct FoundPool {
 impl Pools {
     /// Adopts the pool at `path`. Succeeds without a change if it is already this service's.
     pub fn adopt(&self, name: &str, path: &str, context: &CallContext) -> Result<(), Problem> {
-        let _changing = held(&self.changing);
+        let _change_guard = held(&self.changing);
         self.finish_removal(name)?;
         let FoundPool {
             kind,
@@ -52,8 +52,8 @@ impl Pools {
             (Some(file), _) => file.display().to_string(),
             (None, _) => self.backing(&record).location(),
         };
-        let mut all = held(&self.records).clone();
-        match all
+        let mut pool_records = held(&self.records).clone();
+        match pool_records
             .iter()
             .find(|other| other.name == name || self.backing(other).location() == location)
         {
@@ -69,20 +69,22 @@ impl Pools {
                 return Ok(());
             }
             Some(_) => {
-                let taken = FailureSentence::PoolExists.with(&[&name]);
-                return Err(invalid(format!("{taken}; give another name with `--name`")));
+                let message = FailureSentence::PoolExists.with(&[&name]);
+                return Err(invalid(format!(
+                    "{message}; give another name with `--name`"
+                )));
             }
-            None => Self::check_name_and_kind(&record, &all)?,
+            None => Self::check_name_and_kind(&record, &pool_records)?,
         }
         let backing = self.backing(&record);
-        self.check_location(&backing, &location, &all)?;
+        self.check_location(&backing, &location, &pool_records)?;
         files::make_folder(&backing.records)?;
         let opened = backing
             .connect(file.as_deref(), context)
             .and_then(|()| backing.open());
         let store = opened.inspect_err(|_| backing.disconnect())?;
-        all.push(record.clone());
-        self.save(all)?;
+        pool_records.push(record.clone());
+        self.save(pool_records)?;
         held(&self.opened).insert(name.to_owned(), store);
         Ok(())
     }
@@ -100,10 +102,10 @@ impl Pools {
             .ok()
             .and_then(|rest| rest.iter().next())
         {
-            Some(str) if str == backing.record.name.as_str() => drop(taken.pop()),
-            Some(str) => {
+            Some(folder_name) if folder_name == backing.record.name.as_str() => drop(taken.pop()),
+            Some(folder_name) => {
                 return Err(invalid(
-                    FailureSentence::PoolKeepsName.with(&[&str.display()]),
+                    FailureSentence::PoolKeepsName.with(&[&folder_name.display()]),
                 ));
             }
             // The links of an interrupted attempt lead to the same file.
@@ -115,9 +117,9 @@ impl Pools {
             .starts_with('/')
             .then(|| flaw_of(location, &taken))
             .flatten();
-        flaw.map_or(Ok(()), |why| {
+        flaw.map_or(Ok(()), |reason| {
             Err(invalid(format!(
-                "{} {why}; only root may own and change a pool",
+                "{} {reason}; only root may own and change a pool",
                 quoted(location)
             )))
         })
@@ -207,7 +209,7 @@ fn is_home(folder: &Path) -> bool {
 /// holds the loop file, or the pool's own folder `palisade`.
 fn find(text: &str) -> Result<FoundPool, Problem> {
     let text = text.trim_end_matches('/');
-    let above = text
+    let parent = text
         .strip_suffix(HOME)
         .and_then(|rest| rest.strip_suffix('/'));
     let no_pool = || {
@@ -221,7 +223,7 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
         let dataset = if zfs::exists(&format!("{text}/{HOME}"))? {
             text
         } else {
-            above.ok_or_else(no_pool)?
+            parent.ok_or_else(no_pool)?
         };
         return Ok(FoundPool {
             kind: StoreKind::Zfs,
@@ -229,7 +231,7 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
             file: None,
         });
     }
-    if fs::metadata(text).is_ok_and(|found| found.file_type().is_block_device()) {
+    if fs::metadata(text).is_ok_and(|metadata| metadata.file_type().is_block_device()) {
         return Err(invalid(format!(
             "{} is a disk; run `palisade setup`, which mounts the disks of an earlier host for good, or mount it \
              yourself and name the pool's folder, such as /srv/palisade/pool",
@@ -242,7 +244,7 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
     {
         return in_file(file);
     }
-    let folder = [Some(text), above]
+    let folder = [Some(text), parent]
         .into_iter()
         .flatten()
         .find(|top| is_home(&Path::new(top).join(HOME)));
@@ -257,13 +259,13 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
 
 fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
     let opened = File::open(&file).failed_to(format_args!("read {}", file.display()))?;
-    let has = |offset, magic: &[u8]| {
-        let mut found = vec![0; magic.len()];
-        opened.read_exact_at(&mut found, offset).is_ok() && found == magic
+    let has_magic = |offset, magic: &[u8]| {
+        let mut bytes_read = vec![0; magic.len()];
+        opened.read_exact_at(&mut bytes_read, offset).is_ok() && bytes_read == magic
     };
     let known = MAGIC_NUMBERS
         .into_iter()
-        .find(|(_, offset, magic)| has(*offset, magic));
+        .find(|(_, offset, magic)| has_magic(*offset, magic));
     let bytes = fs::metadata(&file)
         .failed_to(format_args!("measure {}", file.display()))?
         .len();

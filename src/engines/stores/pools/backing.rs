@@ -59,9 +59,9 @@ impl Backing<'_> {
         }
     }
 
-    /// Refuses an unsuitable backing. `taken` has the locations of the service and of its other
-    /// pools.
-    pub(super) fn check(&self, service: &Path, taken: &[String]) -> Result<(), Problem> {
+    /// Refuses an unsuitable backing. `taken_locations` has the locations of the service and of its
+    /// other pools.
+    pub(super) fn check(&self, service: &Path, taken_locations: &[String]) -> Result<(), Problem> {
         let kind = self.record.kind;
         let folder = match (&self.record.backing, kind) {
             (PoolSite::Ceph(_), _) | (_, StoreKind::Rbd) => {
@@ -81,10 +81,10 @@ impl Backing<'_> {
                 ));
             }
             (PoolSite::Existing(dataset), StoreKind::Zfs) => {
-                return self.check_dataset(dataset, taken);
+                return self.check_dataset(dataset, taken_locations);
             }
             (PoolSite::Existing(folder), _) => {
-                check_folder(folder, taken).map(|()| Path::new(folder))?
+                check_folder(folder, taken_locations).map(|()| Path::new(folder))?
             }
             (PoolSite::Default, _) => service,
         };
@@ -109,7 +109,7 @@ impl Backing<'_> {
             Vec::new()
         };
         let names = names.iter().filter(|name| *name != "lost+found");
-        let (found, remedy) =
+        let (obstacle, remedy) =
             match names.max_by_key(|name| [LOOP_FILE, HOME].contains(&name.as_str())) {
                 Some(name) => (
                     self.records.join(name).display().to_string(),
@@ -122,7 +122,7 @@ impl Backing<'_> {
                 ),
                 None => return Ok(()),
             };
-        let remains = FailureSentence::PoolRemains.with(&[&found]);
+        let remains = FailureSentence::PoolRemains.with(&[&obstacle]);
         Err(invalid(format!(
             "{remains}. It may hold servers and backups, so it is left as it is. Take it with `palisade \
              storage adopt`, or put the old pools.json back and restart the engine service, or give the \
@@ -141,9 +141,9 @@ impl Backing<'_> {
             self.clear()?;
         }
         files::make_folder(&self.records)?;
-        let mark = self.records.join(UNFINISHED_MARKER);
-        let marked = File::create(&mark).and_then(|_| File::open(&self.records)?.sync_all());
-        marked.map_err(failed(format_args!("make {}", mark.display())))?;
+        let marker = self.records.join(UNFINISHED_MARKER);
+        let marked = File::create(&marker).and_then(|_| File::open(&self.records)?.sync_all());
+        marked.map_err(failed(format_args!("make {}", marker.display())))?;
         if let PoolSite::Loop(bytes) = self.record.backing {
             let image = self.records.join(LOOP_FILE);
             let made = File::create_new(&image).and_then(|file| file.set_len(bytes));
@@ -309,9 +309,9 @@ impl Backing<'_> {
         }
     }
 
-    fn check_dataset(&self, dataset: &str, taken: &[String]) -> Result<(), Problem> {
+    fn check_dataset(&self, dataset: &str, taken_locations: &[String]) -> Result<(), Problem> {
         check_dataset_name(dataset)?;
-        let is_inside = taken
+        let is_inside = taken_locations
             .iter()
             .any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
         if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset())? {
@@ -341,7 +341,7 @@ pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
 
 /// Why a pool must not be in this file or folder: the location is in use, or a user other than root
 /// can fill, replace or redirect it.
-pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
+pub(super) fn flaw_of(text: &str, taken_locations: &[String]) -> Option<&'static str> {
     let path = Path::new(text);
     if text.len() > MAX_LOCATION_BYTES || text.contains(char::is_control) || !path.is_absolute() {
         return Some(FailureSentence::NotAbsolute.text());
@@ -349,37 +349,38 @@ pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
     if !fs::canonicalize(path).is_ok_and(|real| real == path) {
         return Some(FailureSentence::NotFolder.text());
     }
-    let mut others = SYSTEM_FOLDERS
+    let mut forbidden = SYSTEM_FOLDERS
         .iter()
         .copied()
-        .chain(taken.iter().map(String::as_str));
-    if others.any(|other| path.starts_with(other)) {
+        .chain(taken_locations.iter().map(String::as_str));
+    if forbidden.any(|other| path.starts_with(other)) {
         return Some(FailureSentence::PathTaken.text());
     }
-    let is_safe = |step: &Path| {
+    let is_safe = |ancestor: &Path| {
         // In a sticky folder, users cannot replace what root owns.
-        let is_closed = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && step != path);
-        fs::symlink_metadata(step).is_ok_and(|found| found.uid() == 0 && is_closed(found.mode()))
+        let is_closed = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && ancestor != path);
+        fs::symlink_metadata(ancestor)
+            .is_ok_and(|metadata| metadata.uid() == 0 && is_closed(metadata.mode()))
     };
     (!path.ancestors().all(is_safe)).then_some(FailureSentence::PathUnsafe.text())
 }
 
-/// Why root cannot keep data in a folder. `taken` has the folders that are in use.
-pub(crate) fn folder_flaw(text: &str, taken: &[String]) -> Option<&'static str> {
-    flaw_of(text, taken)
+/// Why root cannot keep data in a folder. `taken_locations` has the folders that are in use.
+pub(crate) fn folder_flaw(text: &str, taken_locations: &[String]) -> Option<&'static str> {
+    flaw_of(text, taken_locations)
         .or_else(|| (!Path::new(text).is_dir()).then_some(FailureSentence::NotFolder.text()))
 }
 
 /// Accepts only an empty folder that no user but root can fill, replace or redirect.
-fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
-    let refuse = |why: &str| {
+fn check_folder(text: &str, taken_locations: &[String]) -> Result<(), Problem> {
+    let refuse = |reason: &str| {
         Err(invalid(format!(
-            "{text:?} {why}; name an empty folder that only root can change, such as /srv/vps"
+            "{text:?} {reason}; name an empty folder that only root can change, such as /srv/vps"
         )))
     };
     let folder = Path::new(text);
-    if let Some(why) = folder_flaw(text, taken) {
-        return refuse(why);
+    if let Some(reason) = folder_flaw(text, taken_locations) {
+        return refuse(reason);
     }
     if folder.join(HOME).join("volumes").is_dir() {
         return refuse(FailureSentence::HoldsPool.text());

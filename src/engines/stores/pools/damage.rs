@@ -29,18 +29,18 @@ pub(super) fn find(
     store: &dyn VolumeStore,
     context: &CallContext,
 ) -> Result<Vec<DamagedFile>, Problem> {
-    let mut all = Vec::new();
+    let mut damaged_files = Vec::new();
     for server in store.servers()? {
         match of_server(store, server, context) {
-            Ok(found) => all.extend(found),
+            Ok(found) => damaged_files.extend(found),
             // The server may have left meanwhile.
             Err(problem) => context
                 .check()
                 .map(|()| tracing::warn!("vps" = %server, "cannot search for damage: {problem}"))?,
         }
     }
-    all.truncate(MAX_FILES.1);
-    Ok(all)
+    damaged_files.truncate(MAX_FILES.1);
+    Ok(damaged_files)
 }
 
 fn of_server(
@@ -72,7 +72,7 @@ fn of_server(
             newest.map_or(Ok(()), |point| store.read_snapshot(server, point, &search))?;
         }
     }
-    let named = |path: String| {
+    let to_damaged_file = |path: String| {
         let path = path.strip_prefix("/rootfs").unwrap_or(&path);
         let skipped = path.chars().count().saturating_sub(MAX_PATH_CHARACTERS);
         DamagedFile {
@@ -81,7 +81,11 @@ fn of_server(
             is_copy: volume.is_none(),
         }
     };
-    Ok(paths.into_inner().into_iter().map(named).collect())
+    Ok(paths
+        .into_inner()
+        .into_iter()
+        .map(to_damaged_file)
+        .collect())
 }
 
 struct Search<'a> {
@@ -113,14 +117,16 @@ impl Search<'_> {
                 )
             };
             let path = format!("{path}/{}", name.to_string_lossy());
-            let read = match open(OFlags::DIRECTORY) {
+            let read_result = match open(OFlags::DIRECTORY) {
                 Ok(inner) if depth < MAX_DEPTH => self.folder(&inner, &path, depth + 1).map(Ok)?,
                 Ok(_) => Ok(()),
                 Err(_) => open(OFlags::PATH)
                     .map_err(io::Error::from)
-                    .and_then(|found| self.file(&found)),
+                    .and_then(|handle| self.file(&handle)),
             };
-            if read.is_err_and(|error| error.raw_os_error() == Some(Errno::IO.raw_os_error())) {
+            if read_result
+                .is_err_and(|error| error.raw_os_error() == Some(Errno::IO.raw_os_error()))
+            {
                 self.found.push(path);
             }
         }
@@ -130,17 +136,17 @@ impl Search<'_> {
     /// Reads a file's data. Holes are skipped, since a guest can make a file of any length.
     fn file(&mut self, found: &OwnedFd) -> io::Result<()> {
         let file = reopen_regular_file(found)?;
-        let mut at = 0;
+        let mut offset = 0;
         // Drop the cached pages first, since they may still hold what the disk has lost.
-        let _only_advice = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
+        let _ = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
         while self.context.check().is_ok() {
-            at = match rustix::fs::seek(&file, SeekFrom::Data(at)) {
+            offset = match rustix::fs::seek(&file, SeekFrom::Data(offset)) {
                 Err(Errno::NXIO) => break,
-                found => found.unwrap_or(at),
+                found => found.unwrap_or(offset),
             };
-            match rustix::io::pread(&file, self.chunk.as_mut_slice(), at)? {
+            match rustix::io::pread(&file, self.chunk.as_mut_slice(), offset)? {
                 0 => break,
-                count => at += count as u64,
+                count => offset += count as u64,
             }
         }
         Ok(())

@@ -36,7 +36,7 @@ impl Pools {
             && fs::metadata(backing.records.join(LOOP_FILE))
                 .is_err_and(|error| error.kind() == ErrorKind::NotFound);
         // Opening mounts or imports a pool that has reappeared. A read-only pool may fail to open.
-        let unopened = self.store(&record).err().map(|_| PoolFault::Gone);
+        let open_fault = self.store(&record).err().map(|_| PoolFault::Gone);
         let fault = match record.kind {
             StoreKind::Rbd => {
                 return Ok(self
@@ -45,11 +45,11 @@ impl Pools {
             }
             _ if is_file_lost => Some(PoolFault::Gone),
             StoreKind::Zfs => zfs::fault(&backing.dataset())
-                .or_else(|problem| unopened.map(Some).ok_or(problem))?,
+                .or_else(|problem| open_fault.map(Some).ok_or(problem))?,
             StoreKind::Btrfs | StoreKind::Qcow2 => fault_of_folder(&backing.home(), record.kind),
         };
         // A pool that is being removed has no fault.
-        let fault = fault.or(unopened);
+        let fault = fault.or(open_fault);
         if fault.is_some() && !self.finished_records().contains(&record) {
             return Ok(None);
         }
@@ -58,7 +58,7 @@ impl Pools {
 }
 
 fn fault_of_folder(home: &Path, kind: StoreKind) -> Option<PoolFault> {
-    let Ok(found) = statvfs(home) else {
+    let Ok(file_system) = statvfs(home) else {
         return Some(PoolFault::Gone);
     };
     let has_stopped = || {
@@ -70,7 +70,7 @@ fn fault_of_folder(home: &Path, kind: StoreKind) -> Option<PoolFault> {
             .find(|mount| mount.device == device)
             .map(has_stopped_writing)
     };
-    let is_read_only = found.f_flag.contains(StatVfsMountFlags::RDONLY)
+    let is_read_only = file_system.f_flag.contains(StatVfsMountFlags::RDONLY)
         || (kind == StoreKind::Qcow2 && has_stopped() == Some(true));
     is_read_only.then_some(PoolFault::ReadOnly)
 }

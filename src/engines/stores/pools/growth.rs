@@ -21,7 +21,7 @@ impl Pools {
     /// Grows a pool in a loop file to this size. Succeeds without a change if it has that size.
     pub fn grow(&self, name: &str, bytes: u64, context: &CallContext) -> Result<(), Problem> {
         self.get(name)?;
-        let _changing = held(&self.changing);
+        let _change_guard = held(&self.changing);
         let mut records = held(&self.records).clone();
         let record = records
             .iter_mut()
@@ -41,14 +41,14 @@ impl Pools {
             ))),
             (PoolSite::Default | PoolSite::Existing(_) | PoolSite::Ceph(_), kind)
             | (_, kind @ StoreKind::Rbd) => {
-                let way = match kind {
+                let advice = match kind {
                     StoreKind::Btrfs => "`btrfs device add` or `btrfs filesystem resize`",
                     StoreKind::Zfs => "`zpool add`, or a higher `quota`",
                     StoreKind::Qcow2 => "a tool such as `resize2fs`",
                     StoreKind::Rbd => "more disks in Ceph",
                 };
                 Err(invalid(format!(
-                    "the pool {name} is not in a file, and grows with the file system of {}; use {way}",
+                    "the pool {name} is not in a file, and grows with the file system of {}; use {advice}",
                     backing.location()
                 )))
             }
@@ -81,33 +81,35 @@ impl Backing<'_> {
     /// Adds a file to the zpool, since zfs-fuse notices a longer file only at the next import.
     fn grow_zpool(&self, bytes: u64, context: &CallContext) -> Result<(), Problem> {
         let zpool = self.zpool();
-        let mut present = 0;
+        let mut current_bytes = 0;
         let status = zfs::call("zpool", &["status", &zpool], context)?;
         for file in self.files() {
             if file
                 .file_name()
                 .is_some_and(|name| status.contains(&format!("/{} ", name.display())))
             {
-                present += length_of(&file)?;
+                current_bytes += length_of(&file)?;
                 continue;
             }
-            refuse_shrinking(present, bytes)?;
-            if present == 0 {
+            refuse_shrinking(current_bytes, bytes)?;
+            if current_bytes == 0 {
                 return Err(missing(format!(
                     "`zpool status {zpool}` does not list {}",
                     file.display()
                 )));
             }
-            return match bytes - present {
+            return match bytes - current_bytes {
                 0 => Ok(()),
-                more if more < MIN_LOOP_BYTES => Err(invalid(format!(
+                added_bytes if added_bytes < MIN_LOOP_BYTES => Err(invalid(format!(
                     "a pool of ZFS grows by at least 128M; give at least {}M",
-                    (present + MIN_LOOP_BYTES).div_ceil(1 << 20)
+                    (current_bytes + MIN_LOOP_BYTES).div_ceil(1 << 20)
                 ))),
-                more => set_length(&file, more).and_then(|()| zfs::add_file(&zpool, &file)),
+                added_bytes => {
+                    set_length(&file, added_bytes).and_then(|()| zfs::add_file(&zpool, &file))
+                }
             };
         }
-        if present == bytes {
+        if current_bytes == bytes {
             return Ok(());
         }
         Err(invalid(format!(
@@ -125,12 +127,12 @@ impl Backing<'_> {
     }
 }
 
-fn refuse_shrinking(present: u64, wanted: u64) -> Result<(), Problem> {
-    if wanted < present {
-        let present = format_bytes(present);
-        let wanted = format_bytes(wanted);
+fn refuse_shrinking(current_size: u64, wanted_size: u64) -> Result<(), Problem> {
+    if wanted_size < current_size {
+        let current_size = format_bytes(current_size);
+        let wanted_size = format_bytes(wanted_size);
         return Err(invalid(format!(
-            "the pool has {present}, and cannot shrink to {wanted}; give a larger size"
+            "the pool has {current_size}, and cannot shrink to {wanted_size}; give a larger size"
         )));
     }
     Ok(())
@@ -138,7 +140,7 @@ fn refuse_shrinking(present: u64, wanted: u64) -> Result<(), Problem> {
 
 fn length_of(file: &Path) -> Result<u64, Problem> {
     fs::metadata(file)
-        .map(|found| found.len())
+        .map(|metadata| metadata.len())
         .failed_to(format_args!("measure {}", file.display()))
 }
 

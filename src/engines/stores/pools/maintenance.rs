@@ -172,23 +172,27 @@ impl Pools {
     /// repair.
     fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
         let location = self.backing(record).location();
-        let known = self.finished_records();
-        let mut all = held(&self.maintenance.histories);
-        let before = all
+        let pool_records = self.finished_records();
+        let mut histories = held(&self.maintenance.histories);
+        let before = histories
             .get(&record.name)
             .filter(|history| history.location == location)
             .cloned();
-        let new = || History {
+        let new_history = || History {
             location,
             since: Some(SystemTime::now()),
             ..History::default()
         };
-        let mut history = before.clone().unwrap_or_else(new);
+        let mut history = before.clone().unwrap_or_else(new_history);
         change(&mut history);
         if before.as_ref() != Some(&history) {
-            all.retain(|name, _| known.iter().any(|other_record| other_record.name == *name));
-            all.insert(record.name.clone(), history.clone());
-            if let Err(problem) = records::write(&self.maintenance.path, &*all) {
+            histories.retain(|name, _| {
+                pool_records
+                    .iter()
+                    .any(|other_record| other_record.name == *name)
+            });
+            histories.insert(record.name.clone(), history.clone());
+            if let Err(problem) = records::write(&self.maintenance.path, &*histories) {
                 tracing::warn!("{problem}");
             }
         }
@@ -200,14 +204,14 @@ impl Pools {
         PoolWithDisks { record, disks, .. }: &PoolWithDisks,
     ) -> Result<(Condition, History), Problem> {
         let condition = disks.condition()?;
-        let known = self.remember(record, |_| {});
+        let saved_history = self.remember(record, |_| {});
         // While a disk misses writes, keep recording the last commit of the other disks.
-        let is_current = known
+        let is_current = saved_history
             .mirror
             .as_ref()
             .is_some_and(|mirror| mirror.has(condition.disks.len()));
         let mirror = if is_current && condition.worst().is_none() {
-            known.mirror
+            saved_history.mirror
         } else {
             disks.mirror(&condition)?
         };
@@ -224,9 +228,9 @@ impl Pools {
     /// determined.
     pub fn examine(&self, name: &str) -> Option<(Vec<PoolFlaw>, Option<MaintenanceWork>)> {
         let Some(pool) = self.with_disks(name).ok()? else {
-            let has_none = matches!(self.record_of(name).ok()?.backing, PoolSite::Loop(_))
+            let has_no_own_disks = matches!(self.record_of(name).ok()?.backing, PoolSite::Loop(_))
                 || self.is_shared(name);
-            return has_none.then(Default::default);
+            return has_no_own_disks.then(Default::default);
         };
         let (condition, history) = self.read_condition(&pool).ok()?;
         let is_paused = history
@@ -239,7 +243,7 @@ impl Pools {
         };
         // A loop file is not a disk that could be replaced.
         let is_in_loop_file = matches!(pool.record.backing, PoolSite::Loop(_));
-        let worst = if is_in_loop_file {
+        let worst_disk = if is_in_loop_file {
             None
         } else {
             condition.worst()
@@ -247,7 +251,7 @@ impl Pools {
         let is_unmirrored =
             (condition.is_unmirrored || history.has_lacked_disk) && !condition.has_missing_disk();
         let flaws = [
-            worst.map(|disk| PoolFlaw::FailingDisk(disk.name.clone())),
+            worst_disk.map(|disk| PoolFlaw::FailingDisk(disk.name.clone())),
             is_unmirrored.then_some(PoolFlaw::Unmirrored),
             (condition.lacks_metadata && maintenance_work.is_none())
                 .then_some(PoolFlaw::LacksMetadata),
@@ -260,7 +264,7 @@ impl Pools {
     /// Does what [`Self::examine`] has found due, unless other work is under way. Returns whether
     /// it has tried.
     pub fn do_maintenance(&self, name: &str, maintenance_work: MaintenanceWork) -> bool {
-        let Some(_work) = self.maintenance.work.try_acquire(()) else {
+        let Some(_work_guard) = self.maintenance.work.try_acquire(()) else {
             // Cancel a running scrub for a balance: a scrub takes hours, and metadata space cannot
             // wait that long.
             if let (MaintenanceWork::Balance, Some((MaintenanceWork::Scrub, scrub))) =
@@ -276,7 +280,7 @@ impl Pools {
         let context = CallContext::default();
         *held(&self.maintenance.maintenance_work) = Some((maintenance_work, context.clone()));
         tracing::info!(pool = name, chore = ?maintenance_work, "looks after a pool");
-        let done = pool
+        let result = pool
             .disks
             .await_replacement(&context)
             .and_then(|()| match maintenance_work {
@@ -287,7 +291,7 @@ impl Pools {
             });
         // Work that was cancelled has not failed.
         let failure = if context.check().is_ok() {
-            done.err()
+            result.err()
         } else {
             None
         };
@@ -324,17 +328,17 @@ impl Pools {
     ) -> Result<Scrubbed, Problem> {
         let PoolWithDisks { record, disks, .. } = pool;
         let has_lacked_disk = self.read_condition(pool)?.1.has_lacked_disk;
-        let found = disks.scrub(is_throttled, context)?;
+        let outcome = disks.scrub(is_throttled, context)?;
         let search = || damage::find(self.get(&record.name)?.as_ref(), context);
-        let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
+        let damage = (outcome == Scrubbed::Damaged).then(search).transpose()?;
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
         let is_unproven =
             damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst().is_some();
         let damage = if is_unproven { None } else { damage };
         // A disk that was missing has stale blocks, whose errors are no sign of a failing disk.
         // Other errors stay counted until a scrub that a user has requested finds none.
-        if (has_lacked_disk && found < Scrubbed::Damaged)
-            || (!is_throttled && found == Scrubbed::Clean)
+        if (has_lacked_disk && outcome < Scrubbed::Damaged)
+            || (!is_throttled && outcome == Scrubbed::Clean)
         {
             disks.reset_errors()?;
         }
@@ -351,14 +355,14 @@ impl Pools {
                 ..history.clone()
             };
         });
-        Ok(found)
+        Ok(outcome)
     }
 
     /// Scrubs and balances a pool. Fails unless the pool is intact afterwards.
     pub fn scrub(&self, name: &str, context: &CallContext) -> Result<(), Problem> {
         let pool = self.requested_pool(name)?;
         self.end_maintenance();
-        let _work = self.maintenance.work.wait((), context)?;
+        let _work_guard = self.maintenance.work.wait((), context)?;
         pool.disks.await_replacement(context)?;
         if pool.disks.condition()?.has_missing_disk() {
             let advice = format!("run `palisade storage replace {name} {MISSING_DISK} NEW-DISK`");
@@ -405,12 +409,12 @@ impl Pools {
             )));
         }
         self.end_maintenance();
-        let _work = self.maintenance.work.wait((), context)?;
+        let _work_guard = self.maintenance.work.wait((), context)?;
         pool.disks.await_replacement(context)?;
-        let all = pool.disks.condition()?.disks;
+        let disks_before = pool.disks.condition()?.disks;
         match (
-            all.iter().find(|disk| disk.is(old)),
-            all.iter().any(|disk| disk.is(new)),
+            disks_before.iter().find(|disk| disk.is(old)),
+            disks_before.iter().any(|disk| disk.is(new)),
         ) {
             (Some(disk), false) => {
                 disks::check_blank(new).and_then(|()| pool.disks.replace(disk, new, context))?
@@ -425,7 +429,8 @@ impl Pools {
             }
             (None, false) => {
                 let names = Vec::from_iter(
-                    all.iter()
+                    disks_before
+                        .iter()
                         .map(|disk| disk.name.as_deref().unwrap_or(MISSING_DISK)),
                 );
                 let choice = names.join(" or ");
@@ -436,8 +441,8 @@ impl Pools {
             }
         }
         let condition = pool.disks.condition()?;
-        let count = |disks: &[Disk]| disks.iter().filter(|disk| disk.is(old)).count();
-        if count(&all).max(1) <= count(&condition.disks) {
+        let count_old = |disks: &[Disk]| disks.iter().filter(|disk| disk.is(old)).count();
+        if count_old(&disks_before).max(1) <= count_old(&condition.disks) {
             return Err(failed(format!(
                 "the pool {name} still has the old disk; `dmesg` says why"
             )));
@@ -511,12 +516,12 @@ mod tests {
             )
         };
         let disk = Some("/dev/sdb");
-        let spared = [
+        let not_due = [
             maintenance_work(disk, 2, began + 29 * day),
             maintenance_work(disk, 3, began + day / 2),
             maintenance_work(None, 3, began + 40 * day),
         ];
-        assert_eq!(spared, [None; 3]);
+        assert_eq!(not_due, [None; 3]);
         let due = [
             maintenance_work(disk, 2, began + 30 * day),
             maintenance_work(disk, 3, began + day),

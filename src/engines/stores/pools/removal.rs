@@ -34,30 +34,30 @@ impl Pools {
             .into_iter()
             .find(|record| record.name == name)
         else {
-            let _changing = held(&self.changing);
+            let _change_guard = held(&self.changing);
             return self.finish_removal(name);
         };
         let backing = self.backing(&record);
         backing.check_empty(self.get(name)?.as_ref())?;
-        let _changing = held(&self.changing);
+        let _change_guard = held(&self.changing);
         let in_use = || {
             failed(format!(
                 "the pool {name} is in use; try again when its tasks have ended"
             ))
         };
         // Further calls wait for `changing` from here on.
-        let listed = held(&self.opened).remove(name).ok_or_else(in_use)?;
-        let unused = match wait_for(IDLE_TIMEOUT, || Arc::strong_count(&listed) == 1) {
-            true => backing.check_empty(listed.as_ref()),
+        let store = held(&self.opened).remove(name).ok_or_else(in_use)?;
+        let check_result = match wait_for(IDLE_TIMEOUT, || Arc::strong_count(&store) == 1) {
+            true => backing.check_empty(store.as_ref()),
             false => Err(in_use()),
         };
-        if unused.is_err() {
-            held(&self.opened).insert(name.to_owned(), listed);
-            return unused;
+        if check_result.is_err() {
+            held(&self.opened).insert(name.to_owned(), store);
+            return check_result;
         }
         // After a failure here, the next call opens the pool again, which makes its folders.
-        manifests::clear(&listed.home())?;
-        listed.clear()?;
+        manifests::clear(&store.home())?;
+        store.clear()?;
         backing.unmount()?;
         let mut records = held(&self.records).clone();
         for record in records.iter_mut().filter(|record| record.name == name) {
@@ -95,7 +95,7 @@ impl Pools {
 impl Backing<'_> {
     fn check_empty(&self, store: &dyn VolumeStore) -> Result<(), Problem> {
         // The rest of a loop file's file system is deleted with the pool, so it must be empty too.
-        let beside = match (&self.record.backing, self.record.kind) {
+        let foreign_content = match (&self.record.backing, self.record.kind) {
             (PoolSite::Loop(_), StoreKind::Zfs) => {
                 let mut names = zfs::names_below(&self.zpool())?.into_iter();
                 let is_own = |name: &String| {
@@ -112,7 +112,7 @@ impl Backing<'_> {
         };
         store
             .first_content()?
-            .or(beside)
+            .or(foreign_content)
             .map_or(Ok(()), |content| Err(content.refusal()))
     }
 

@@ -29,7 +29,7 @@ impl Pools {
         access: &CephPool,
         key: &Password,
     ) -> Result<(), Problem> {
-        let _changing = held(&self.changing);
+        let _change_guard = held(&self.changing);
         let (same_name, others): (Vec<_>, Vec<_>) = held(&self.records)
             .iter()
             .cloned()
@@ -76,10 +76,10 @@ impl Pools {
                 quoted(name)
             )));
         }
-        let mut all = held(&self.shared);
+        let mut open_pools = held(&self.shared);
         let open = || SharedPool::open(&self.folder.join("pools").join(name)).map(Arc::new);
-        let pool = all.get(name).cloned().map_or_else(open, Ok)?;
-        all.insert(name.to_owned(), Arc::clone(&pool));
+        let pool = open_pools.get(name).cloned().map_or_else(open, Ok)?;
+        open_pools.insert(name.to_owned(), Arc::clone(&pool));
         Ok(pool)
     }
 
@@ -115,7 +115,7 @@ impl Pools {
 
     /// Forgets a shared pool and its key. Nothing changes in Ceph.
     pub(super) fn remove_shared(&self, name: &str) -> Result<(), Problem> {
-        let _changing = held(&self.changing);
+        let _change_guard = held(&self.changing);
         if let Some(server) = self.shared(name).ok().and_then(|pool| pool.servers().pop()) {
             return Err(invalid(format!(
                 "this host has the image of the server {server} in the pool {name}"

@@ -14,7 +14,9 @@ pub(crate) fn push<T: PartialEq>(extents: &mut Vec<Extent<T>>, extent: Extent<T>
     let (range, value) = extent;
     match extents.last_mut() {
         _ if range.is_empty() => {}
-        Some((last, same)) if last.end == range.start && *same == value => last.end = range.end,
+        Some((last, last_value)) if last.end == range.start && *last_value == value => {
+            last.end = range.end
+        }
         Some(_) | None => extents.push((range, value)),
     }
 }
@@ -29,8 +31,8 @@ pub(super) fn from<T>(extents: &[Extent<T>], offset: u64) -> &[Extent<T>] {
 /// Merges two lists of extents, up to `length`. For each range, `choose` gets the values of both
 /// lists.
 pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
-    one: &[Extent<A>],
-    other: &[Extent<B>],
+    first: &[Extent<A>],
+    second: &[Extent<B>],
     length: u64,
     choose: impl Fn(Option<A>, Option<B>) -> Option<T>,
 ) -> Vec<Extent<T>> {
@@ -40,16 +42,16 @@ pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
             .filter(|(range, _)| range.start <= offset)
             .map(|(_, value)| *value)
     }
-    let ranges = one
+    let ranges = first
         .iter()
         .map(|(range, _)| range)
-        .chain(other.iter().map(|(range, _)| range));
+        .chain(second.iter().map(|(range, _)| range));
     let mut edges =
         Vec::from_iter(ranges.flat_map(|range| [range.start.min(length), range.end.min(length)]));
     edges.sort_unstable();
     let mut combined = Vec::new();
     for (start, end) in edges.iter().zip(edges.iter().skip(1)) {
-        if let Some(value) = choose(at(one, *start), at(other, *start)) {
+        if let Some(value) = choose(at(first, *start), at(second, *start)) {
             push(&mut combined, (*start..*end, value));
         }
     }

@@ -80,11 +80,12 @@ impl Disk {
             .iter()
             .flat_map(|(range, _)| [range.start, range.end])
             .chain([*length]);
-        let last = extents.iter().map(|(_, layer)| *layer).max().unwrap_or(0);
-        if map.len() != 8 + 24 * extents.len() || !edges.is_sorted() || last >= MAX_LAYERS {
+        let last_layer = extents.iter().map(|(_, layer)| *layer).max().unwrap_or(0);
+        // The map has 8 bytes for the length, and 24 for each extent.
+        if map.len() != 8 + 24 * extents.len() || !edges.is_sorted() || last_layer >= MAX_LAYERS {
             return Err(damaged());
         }
-        let layers = (0..=last).map(|number| Layer::open(folder.join(number.to_string())));
+        let layers = (0..=last_layer).map(|number| Layer::open(folder.join(number.to_string())));
         Ok(Self {
             length: *length,
             extents,
@@ -194,24 +195,29 @@ impl Disk {
         let unchanged = |old, change: Option<bool>| if change.is_some() { None } else { old };
         self.extents = extents::combine(&self.extents, changes, length, unchanged);
         self.length = length;
-        let kept =
+        let kept_layers =
             self.layers_to_keep(Capacity::of(files).map_err(io::Error::other)?.spare_bytes());
-        self.copy_to(&newest, |layer| !kept.contains(&layer), context)?;
-        for (number, layer) in (1..).zip(kept.iter().filter_map(|layer| self.layers.get(*layer))) {
+        self.copy_to(&newest, |layer| !kept_layers.contains(&layer), context)?;
+        for (number, layer) in (1..).zip(
+            kept_layers
+                .iter()
+                .filter_map(|layer| self.layers.get(*layer)),
+        ) {
             link_or_copy(&layer.path, &folder.join(format!("{number}")), context)?;
         }
         let number_of = |old| {
-            kept.iter()
+            kept_layers
+                .iter()
                 .position(|layer| *layer == old)
                 .map_or(0, |index| index as u64 + 1)
         };
         let layer_of =
             |old: Option<usize>, change| old.map(number_of).or((change == Some(true)).then_some(0));
-        let all = extents::combine(&self.extents, changes, length, layer_of);
-        if all.len() > extents::MAX_EXTENTS {
+        let new_extents = extents::combine(&self.extents, changes, length, layer_of);
+        if new_extents.len() > extents::MAX_EXTENTS {
             return Err(io::Error::other("the disk has too many extents"));
         }
-        let numbers = all
+        let numbers = new_extents
             .into_iter()
             .flat_map(|(range, layer)| [range.start, range.end, layer]);
         let map = Vec::from_iter(
@@ -227,7 +233,7 @@ impl Disk {
     /// The layers that a later disk links to. A layer that is more than half outdated is left out,
     /// if the pool has space to copy its remaining data. So a snapshot takes at most twice the size
     /// of its data.
-    fn layers_to_keep(&self, mut room: u64) -> Vec<usize> {
+    fn layers_to_keep(&self, mut spare_bytes: u64) -> Vec<usize> {
         let used =
             |layer| extents::bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
         let sizes = self
@@ -237,9 +243,10 @@ impl Disk {
             .map(|(number, layer)| (used(number), number, &layer.found));
         let mut sizes = Vec::from_iter(sizes);
         sizes.sort_by_key(|(used, ..)| std::cmp::Reverse(*used));
-        sizes.retain(|(used, _, found)| {
-            let is_given_up = *used == 0 || (2 * used < found.blocks() * 512 && 2 * used < room);
-            room -= if is_given_up { *used } else { 0 };
+        sizes.retain(|(used, _, metadata)| {
+            let is_given_up =
+                *used == 0 || (2 * used < metadata.blocks() * 512 && 2 * used < spare_bytes);
+            spare_bytes -= if is_given_up { *used } else { 0 };
             !is_given_up
         });
         sizes

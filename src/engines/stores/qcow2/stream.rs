@@ -98,11 +98,11 @@ impl<'a> Pair<'a> {
         }
     }
 
-    /// Calls `take` with the offset and the bytes of each block that the stream must carry.
+    /// Calls `consume` with the offset and the bytes of each block that the stream must carry.
     fn for_each_block(
         &self,
         context: &CallContext,
-        mut take: impl FnMut(u64, &[u8]) -> io::Result<()>,
+        mut consume: impl FnMut(u64, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut new = Vec::new();
         let mut old = Vec::new();
@@ -116,7 +116,7 @@ impl<'a> Pair<'a> {
             self.old
                 .map_or(Ok(()), |base| base.read(offset, &mut old))?;
             if self.is_certain || new != old {
-                take(offset, &new)?;
+                consume(offset, &new)?;
             }
             offset += count;
             context.check().map_err(io::Error::other)?;
@@ -244,15 +244,15 @@ pub(super) fn read(
     base: Option<&Path>,
     context: &CallContext,
 ) -> io::Result<()> {
-    let mut made = Vec::<Arriving>::new();
+    let mut incoming_files = Vec::<Arriving>::new();
     let mut block = Vec::new();
     let mut base = open_all(base)?;
     while let Some(&letter) = input.fill_buf()?.first() {
         input.consume(1);
         let first = read_u64(input)?;
         let count = read_u64(input)?;
-        let has_room = made.len() < MAX_FILES;
-        match (letter, made.last_mut()) {
+        let has_room = incoming_files.len() < MAX_FILES;
+        match (letter, incoming_files.last_mut()) {
             (b'F', _) if has_room && first <= MAX_LENGTH && count <= MAX_NAME => {
                 let mut name = vec![0; count as usize];
                 input.read_exact(&mut name)?;
@@ -260,7 +260,7 @@ pub(super) fn read(
                     .ok()
                     .filter(|name| is_safe_file_name(name));
                 let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
-                made.push(Arriving::begin(
+                incoming_files.push(Arriving::begin(
                     &folder.join(&name),
                     first,
                     base.remove(&name),
@@ -283,7 +283,7 @@ pub(super) fn read(
     if layers::is_layered(folder) && folder.join(RAW_DISK).exists() {
         return Err(refuse("it holds two disks"));
     }
-    let mut layered = made
+    let mut layered = incoming_files
         .into_iter()
         .filter_map(|file| Some((file.layered?, file.length)));
     layered.try_for_each(|((base, changes), length)| base.extend(folder, &changes, length, context))

@@ -19,10 +19,10 @@ impl SharedPool {
     /// The servers whose image is in Ceph, and is not this host's.
     pub(crate) fn foreign_servers(&self) -> Result<Vec<ServerId>, Problem> {
         let names: Vec<String> = self.ceph.json("rbd", &["ls"])?;
-        let all = names
+        let servers = names
             .iter()
             .filter_map(|name| ServerId::parse(name.strip_prefix("palisade-")?));
-        Ok(all.filter(|server| !self.has(*server)).collect())
+        Ok(servers.filter(|server| !self.has(*server)).collect())
     }
 
     /// Calls `read` with the store in an image, and the epoch of the newest claim. Returns `None`
@@ -48,7 +48,7 @@ impl SharedPool {
                 .and_then(|()| files::remove(&device.folder))
         };
         // A service that was killed may have left a mount.
-        let found = close()
+        let result = close()
             .and_then(|()| device.mount_for_reading())
             .and_then(|()| {
                 let home = device.mount_point().join("palisade");
@@ -58,6 +58,6 @@ impl SharedPool {
                 };
                 read(store.as_ref(), epoch)
             });
-        close().and(found).map(Some)
+        close().and(result).map(Some)
     }
 }

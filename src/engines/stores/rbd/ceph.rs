@@ -53,7 +53,7 @@ impl Ceph {
         access: &CephPool,
         key: &Password,
     ) -> Result<Self, Problem> {
-        check_ceph_pool(access, key).map_err(|(_, why)| invalid(why))?;
+        check_ceph_pool(access, key).map_err(|(_, reason)| invalid(reason))?;
         let host = HEXLOWER.encode(&files::random()?);
         let mut ceph = Self {
             folder: folder.to_owned(),
@@ -85,11 +85,11 @@ impl Ceph {
             pool,
             user,
         } = &self.access;
-        let kind = BASE64
+        let key_type = BASE64
             .decode(key.0.as_bytes())
             .ok()
             .and_then(|bytes| bytes.first().copied());
-        let advice = match kind {
+        let advice = match key_type {
             Some(NEW_KEY_TYPE) => {
                 "its key has the type aes256k, which clients before 19.2.6 and kernels before 7.0 do not know; \
                  give it a key of the type aes"
@@ -121,11 +121,11 @@ impl Ceph {
 
     pub(super) fn open(folder: &Path) -> Result<Self, Problem> {
         let path = folder.join(SETTINGS_FILE);
-        let read = records::read(&path)?
+        let saved = records::read(&path)?
             .ok_or_else(|| missing(format!("{} is not there", path.display())))?;
         Ok(Self {
             folder: folder.to_owned(),
-            ..read
+            ..saved
         })
     }
 
@@ -133,8 +133,8 @@ impl Ceph {
         format!("{}/{}", self.fsid, self.access.pool)
     }
 
-    pub(super) fn call(&self, program: &str, words: &[&str]) -> Result<String, Problem> {
-        self.call_within(TIMEOUT, program, words)
+    pub(super) fn call(&self, program: &str, arguments: &[&str]) -> Result<String, Problem> {
+        self.call_within(TIMEOUT, program, arguments)
     }
 
     /// Fails with `Missing` if Ceph lacks the object, and with `TargetUnreachable` after the limit.
@@ -142,17 +142,17 @@ impl Ceph {
         &self,
         limit: Duration,
         name: &str,
-        words: &[&str],
+        arguments: &[&str],
     ) -> Result<String, Problem> {
         let mut command = program::command(name);
         let context = CallContext::default();
         let began = Instant::now();
         command
             .env_remove("CEPH_ARGS")
-            .args(words)
+            .args(arguments)
             .args(["--id", &self.access.user]);
         command.arg("--conf").arg(self.folder.join(CONFIG_FILE));
-        if name != "ceph" && !words.contains(&"unmap") {
+        if name != "ceph" && !arguments.contains(&"unmap") {
             command.args(["--pool", &self.access.pool]);
         }
         let watch = || {
@@ -177,16 +177,16 @@ impl Ceph {
         })
     }
 
-    pub(super) fn rados(&self, words: &[&str]) -> Result<String, Problem> {
-        self.call("rados", words)
+    pub(super) fn rados(&self, arguments: &[&str]) -> Result<String, Problem> {
+        self.call("rados", arguments)
     }
 
     pub(super) fn json<T: DeserializeOwned>(
         &self,
         program: &str,
-        words: &[&str],
+        arguments: &[&str],
     ) -> Result<T, Problem> {
-        serde_json::from_str(&self.call(program, &[words, &["--format", "json"]].concat())?)
+        serde_json::from_str(&self.call(program, &[arguments, &["--format", "json"]].concat())?)
             .failed_to("read what Ceph says")
     }
 
@@ -238,20 +238,20 @@ impl Ceph {
     }
 
     pub(super) fn remove_with(&self, image: &str, options: &[&str]) -> Result<(), Problem> {
-        let words = [&["rm", image, "--no-progress"], options].concat();
-        unless_missing(self.call_within(REMOVAL_TIMEOUT, "rbd", &words)).map(drop)
+        let arguments = [&["rm", image, "--no-progress"], options].concat();
+        unless_missing(self.call_within(REMOVAL_TIMEOUT, "rbd", &arguments)).map(drop)
     }
 
     /// The addresses of the clients that have an image open for writing.
     pub(super) fn watchers(&self, image: &str) -> Result<BTreeSet<String>, Problem> {
         let status: Value =
             unless_missing(self.json("rbd", &["status", image]))?.unwrap_or_default();
-        let all = status
+        let watchers = status
             .get("watchers")
             .and_then(Value::as_array)
             .into_iter()
             .flatten();
-        Ok(all
+        Ok(watchers
             .filter_map(|watcher| Some(watcher.get("address")?.as_str()?.to_owned()))
             .collect())
     }

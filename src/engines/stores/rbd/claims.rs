@@ -76,12 +76,12 @@ impl Claims<'_> {
     pub(super) fn read(&self) -> Result<Entries, Problem> {
         let keys =
             unless_missing(self.ceph.rados(&["listomapkeys", &self.object()]))?.unwrap_or_default();
-        let known = |key| {
+        let parse_key = |key| {
             entry_of(key)
                 .ok_or_else(|| failed(format!("{} has the unknown key {key:?}", self.object())))
         };
         keys.lines()
-            .map(known)
+            .map(parse_key)
             .collect::<Result<_, _>>()
             .map(Entries)
     }
@@ -98,8 +98,7 @@ impl Claims<'_> {
 
     /// Whether this host has a client of an image that no host has fenced.
     pub(super) fn has_client(&self, entries: &Entries, image: &str) -> bool {
-        let is_client =
-            |entry: &Entry| matches!(entry, Entry::Client(candidate, _) if candidate == image);
+        let is_client = |entry: &Entry| matches!(entry, Entry::Client(client_image, _) if client_image == image);
         entries
             .0
             .iter()
@@ -182,7 +181,7 @@ impl Claims<'_> {
             .iter()
             .filter(|lock| lock.address == client)
         {
-            let words = [
+            let arguments = [
                 "lock",
                 "rm",
                 image,
@@ -190,7 +189,7 @@ impl Claims<'_> {
                 &lock.locker,
                 "--rbd_blocklist_on_break_lock=false",
             ];
-            unless_missing(self.ceph.call("rbd", &words))?;
+            unless_missing(self.ceph.call("rbd", &arguments))?;
         }
         self.set(host, &Entry::Fenced(client.to_owned()))?;
         self.unset(host, &Entry::Client(image.to_owned(), client.to_owned()))
@@ -233,16 +232,16 @@ impl Claims<'_> {
             .iter()
             .filter(|(host, _)| *host == self.ceph.host)
         {
-            if let Entry::Client(candidate, client) = entry
-                && candidate == image
+            if let Entry::Client(client_image, client) = entry
+                && client_image == image
             {
-                let is_left = self
+                let is_still_registered = self
                     .ceph
                     .locks(image)?
                     .iter()
                     .any(|lock| lock.address == *client)
                     || self.ceph.watchers(image)?.contains(client);
-                if is_left {
+                if is_still_registered {
                     self.fence(host, image, client)
                 } else {
                     self.unset(host, entry)
@@ -282,11 +281,11 @@ impl Claims<'_> {
 /// Lifts the fence of one client that has long ended. If the key lacks the permission, the fence
 /// stays.
 pub(super) fn lift_a_fence(ceph: &Ceph) -> Option<()> {
-    let mut all = std::fs::read_dir(ceph.folder.join(ENDED_FOLDER))
+    let mut entries = std::fs::read_dir(ceph.folder.join(ENDED_FOLDER))
         .ok()?
         .flatten();
     let age = |file: &std::fs::DirEntry| file.metadata().ok()?.modified().ok()?.elapsed().ok();
-    let path = all.find(|file| Some(LIFT_AFTER) < age(file))?.path();
+    let path = entries.find(|file| Some(LIFT_AFTER) < age(file))?.path();
     if let Ok(Some(client)) = records::read::<String>(&path)
         && let Err(problem) = ceph.call("ceph", &["osd", "blocklist", "rm", &client])
     {
@@ -306,7 +305,7 @@ fn key_of(host: &str, entry: &Entry) -> String {
 fn entry_of(key: &str) -> Option<(String, Entry)> {
     // Validate the text, since it becomes an argument. Without its nonce, an address would fence a
     // whole host.
-    let client = |text: &str| {
+    let valid_client = |text: &str| {
         let (address, nonce) = text.split_once('/')?;
         address
             .parse::<std::net::SocketAddr>()
@@ -316,11 +315,11 @@ fn entry_of(key: &str) -> Option<(String, Entry)> {
     };
     let (host, entry) = match Vec::from_iter(key.split(' ')).as_slice() {
         ["claim", host, epoch] => (*host, Entry::Claim(Epoch::new(epoch.parse().ok()?))),
-        ["client", host, image, candidate] if image.starts_with("palisade-") => (
+        ["client", host, image, client_text] if image.starts_with("palisade-") => (
             *host,
-            Entry::Client((*image).to_owned(), client(candidate)?),
+            Entry::Client((*image).to_owned(), valid_client(client_text)?),
         ),
-        ["fenced", host, candidate] => (*host, Entry::Fenced(client(candidate)?)),
+        ["fenced", host, client_text] => (*host, Entry::Fenced(valid_client(client_text)?)),
         _ => return None,
     };
     Some((host.to_owned(), entry))

@@ -30,7 +30,8 @@ const MOUNT_OPTIONS: &str = "noatime,notreelog,discard=async,_netdev";
 const MAGIC: (u64, [u8; 8]) = (0x1_0040, *b"_BHRfS_M");
 
 static HAS_KERNEL_RBD: LazyLock<bool> = LazyLock::new(|| {
-    let _may_be_built_in = run(command("modprobe").args(["--quiet", "rbd"]));
+    // A failure is ignored: the driver may be built into the kernel.
+    let _ = run(command("modprobe").args(["--quiet", "rbd"]));
     Path::new(KERNEL_DEVICES).exists()
 });
 
@@ -50,7 +51,7 @@ pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
 /// programs work.
 pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    let _alone = held(&ONE_AT_A_TIME);
+    let _guard = held(&ONE_AT_A_TIME);
     let device = Device {
         ceph,
         image: format!("palisade-trial-{}", ceph.host),
@@ -63,7 +64,7 @@ pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
     };
     // A service that was killed may have left a test image.
     remove().and_then(|()| files::make_folder(&device.folder))?;
-    let read = ceph
+    let read_result = ceph
         .create(&device.image, TRIAL_BYTES)
         .and_then(|()| device.map())
         .and_then(|source| {
@@ -72,7 +73,7 @@ pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
                 .failed_to("read an image")
         });
     let removed = remove();
-    read.and(removed)
+    read_result.and(removed)
 }
 
 pub(super) struct Device<'a> {
@@ -140,15 +141,19 @@ impl Device<'_> {
             .arg(&mount_point))
     }
 
-    fn map_as(&self, is_written: bool) -> Result<PathBuf, Problem> {
+    fn map_as(&self, is_writable: bool) -> Result<PathBuf, Problem> {
         if *HAS_KERNEL_RBD {
             let monitors = &self.ceph.access.monitors;
-            let is_old = (monitors.contains("v1:") || monitors.contains(":6789"))
+            let uses_v1_protocol = (monitors.contains("v1:") || monitors.contains(":6789"))
                 && !monitors.contains("v2:");
             let options = format!(
                 "--options={},noshare,noudev{}",
-                if is_written { "exclusive" } else { "ro" },
-                if is_old { "" } else { ",ms_mode=prefer-crc" }
+                if is_writable { "exclusive" } else { "ro" },
+                if uses_v1_protocol {
+                    ""
+                } else {
+                    ",ms_mode=prefer-crc"
+                }
             );
             return Ok(self
                 .ceph
@@ -160,7 +165,7 @@ impl Device<'_> {
         File::create(&file).failed_to("make the file for an image")?;
         let export = json!({
             "type": "fuse", "id": "export", "node-name": "disk", "mountpoint": file.to_string_lossy(),
-            "writable": is_written, "allow-other": "off",
+            "writable": is_writable, "allow-other": "off",
         });
         let mut daemon = command(DAEMON);
         daemon
@@ -169,7 +174,7 @@ impl Device<'_> {
         let mut options = self.ceph.block_options(&self.image, "disk");
         options
             .as_object_mut()
-            .map(|all| all.insert("read-only".to_owned(), json!(!is_written)));
+            .map(|members| members.insert("read-only".to_owned(), json!(!is_writable)));
         daemon.args(["--blockdev", &options.to_string()]);
         run(daemon.args(["--export", &export.to_string()]))
             .map(|()| file)
@@ -200,8 +205,8 @@ impl Device<'_> {
             .arg(source)
             .arg(&mount_point))?;
         if !*HAS_KERNEL_RBD && let Some(mounted) = self.mounted() {
-            let _else_read_data_is_cached_twice =
-                run(command("losetup").args(["--direct-io=on", &mounted.device]));
+            // Without direct IO, data that is read is only cached twice.
+            let _ = run(command("losetup").args(["--direct-io=on", &mounted.device]));
         }
         run(command("btrfs")
             .args(["filesystem", "resize", "max"])
@@ -221,7 +226,8 @@ impl Device<'_> {
     pub(super) fn close(&self, timeout: Duration) -> Result<(), Problem> {
         std::thread::scope(|scope| {
             let unmounting = scope.spawn(|| {
-                let _fails_after_a_fence = self.flush();
+                // Fails if this client was fenced.
+                let _ = self.flush();
                 // Removing the folder also unmounts it in the namespaces of running containers.
                 unmount(&self.mount_point()).and_then(|()| files::remove_empty(&self.mount_point()))
             });
@@ -243,7 +249,7 @@ impl Device<'_> {
             wait_for(QUIT_TIMEOUT, || daemon.has_ended());
         }
         for number in files::names(Path::new(KERNEL_DEVICES)).unwrap_or_default() {
-            let has = |(name, value): (&str, &String)| {
+            let has_attribute = |(name, value): (&str, &String)| {
                 fs::read_to_string(format!("{KERNEL_DEVICES}/{number}/{name}"))
                     .is_ok_and(|contents| contents.trim() == value)
             };
@@ -253,7 +259,7 @@ impl Device<'_> {
                 ("cluster_fsid", &self.ceph.fsid),
             ]
             .into_iter()
-            .all(has)
+            .all(has_attribute)
             {
                 self.ceph.call(
                     "rbd",

@@ -121,13 +121,14 @@ impl SharedPool {
 
     /// This pool's row in a table that a Ceph command prints. `column` is the column with the
     /// pool's name.
-    fn row(&self, words: &[&str], table: &str, column: &str) -> Option<Value> {
-        let said = self
+    fn row(&self, arguments: &[&str], table: &str, column: &str) -> Option<Value> {
+        let output = self
             .ceph
-            .call_within(STALL / 2, "ceph", &[words, &["--format=json"]].concat())
+            .call_within(STALL / 2, "ceph", &[arguments, &["--format=json"]].concat())
             .ok()?;
-        let all: Value = serde_json::from_str(&said).ok()?;
-        all.pointer(table)?
+        let response: Value = serde_json::from_str(&output).ok()?;
+        response
+            .pointer(table)?
             .as_array()?
             .iter()
             .find(|row| {
@@ -174,14 +175,14 @@ impl SharedPool {
         self.probe()?;
         let user = &self.ceph.access.user;
         let pool = &self.ceph.access.pool;
-        let mut found = Vec::new();
+        let mut advice = Vec::new();
         let mut add = |what: &str, remedy: &str| {
-            found.push(MissingPrerequisite {
+            advice.push(MissingPrerequisite {
                 what: what.to_owned(),
                 remedy: remedy.to_owned(),
             })
         };
-        let ask = |words: &[&str]| match self.ceph.call("ceph", words) {
+        let ask = |arguments: &[&str]| match self.ceph.call("ceph", arguments) {
             Err(problem) if problem.code == ProblemCode::TargetUnreachable => Err(problem),
             answer => Ok(answer.ok()),
         };
@@ -253,7 +254,7 @@ impl SharedPool {
                 &remedy,
             );
         }
-        Ok(found)
+        Ok(advice)
     }
 }
 

@@ -59,18 +59,19 @@ pub(in crate::stores) fn move_mount_points(root: &str, records: &Path) -> Result
     ])?;
     let mut moves = Vec::new();
     for line in table.lines() {
-        let [name, mounted, present, role] = Vec::from_iter(line.split('\t'))[..] else {
+        let [name, mounted, current_mount_point, role] = Vec::from_iter(line.split('\t'))[..]
+        else {
             continue;
         };
         let owner = name
             .strip_prefix(root)
             .and_then(|rest| ServerId::parse(rest.split('/').nth(1)?));
-        let wanted = match (owner, role) {
+        let wanted_mount_point = match (owner, role) {
             _ if name == root => records.join("mount"),
             (Some(server), "volume" | "draft") => records.join("volumes").join(server.to_string()),
             _ => continue,
         };
-        if Path::new(present) == wanted {
+        if Path::new(current_mount_point) == wanted_mount_point {
             continue;
         }
         if mounted == "yes" {
@@ -78,7 +79,7 @@ pub(in crate::stores) fn move_mount_points(root: &str, records: &Path) -> Result
                 "{name} is mounted, so another engine service may use it; stop that, and run `zfs unmount {name}`"
             )));
         }
-        moves.push((name, format!("mountpoint={}", wanted.display())));
+        moves.push((name, format!("mountpoint={}", wanted_mount_point.display())));
     }
     moves
         .iter()

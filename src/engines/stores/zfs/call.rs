@@ -78,7 +78,7 @@ fn call_within(
     refuse_overdue(zpool)?;
     let mut command = command(program);
     let call_context = CallContext::default();
-    let (sender, answer) = mpsc::sync_channel(1);
+    let (sender, receiver) = mpsc::sync_channel(1);
     command.args(arguments);
     let thread_context = call_context.clone();
     let thread =
@@ -86,7 +86,7 @@ fn call_within(
     let thread = thread.map_err(failed("start a thread"))?;
     let started = Instant::now();
     let problem = loop {
-        match answer.recv_timeout(CANCEL_CHECK_INTERVAL) {
+        match receiver.recv_timeout(CANCEL_CHECK_INTERVAL) {
             Ok(result) => return result,
             Err(RecvTimeoutError::Timeout) if started.elapsed() < limit => {}
             Err(_) => break no_answer(zpool),

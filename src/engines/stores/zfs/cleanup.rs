@@ -35,10 +35,10 @@ impl Zfs {
         let mut former_image = None;
         let mut image = None;
         for _ in 0..MAX_CLEANUP_STEPS {
-            let step = |family: &ServerDatasets| {
-                image = self.image_of(server, family);
+            let step = |datasets: &ServerDatasets| {
+                image = self.image_of(server, datasets);
                 former_image = former_image.or(image);
-                Ok(self.run_cleanup_step(server, family, &mut skipped))
+                Ok(self.run_cleanup_step(server, datasets, &mut skipped))
             };
             match self.with_datasets(server, step) {
                 Ok(true) => {}
@@ -56,23 +56,26 @@ impl Zfs {
     fn run_cleanup_step(
         &self,
         server: ServerId,
-        family: &ServerDatasets,
+        datasets: &ServerDatasets,
         skipped: &mut BTreeSet<CleanupStep>,
     ) -> bool {
         if self.is_sending(server) {
             return false;
         }
-        let Some(step) = family.cleanup_steps().find(|step| !skipped.contains(step)) else {
-            for obstacle in family.cleanup_warnings() {
+        let Some(step) = datasets
+            .cleanup_steps()
+            .find(|step| !skipped.contains(step))
+        else {
+            for obstacle in datasets.cleanup_warnings() {
                 self.warn(server, obstacle);
             }
             return false;
         };
-        let done = match &step {
+        let result = match &step {
             CleanupStep::Destroy(name)
-                if family
+                if datasets
                     .dataset_named(name)
-                    .is_some_and(|line| line.role == Role::Reader) =>
+                    .is_some_and(|dataset| dataset.role == Role::Reader) =>
             {
                 self.destroy_reader(server, name)
             }
@@ -80,7 +83,7 @@ impl Zfs {
             CleanupStep::Promote(name) => zfs(&["promote", name]).map(drop),
             CleanupStep::Empty(name) => self.empty(name),
         };
-        if let Err(problem) = done {
+        if let Err(problem) = result {
             self.warn(server, problem.detail);
             skipped.insert(step);
         }
@@ -88,16 +91,16 @@ impl Zfs {
     }
 
     /// Removes all files of a dataset, so that later snapshots of it keep no data.
-    fn empty(&self, line: &str) -> Result<(), Problem> {
-        let name = line
+    fn empty(&self, dataset: &str) -> Result<(), Problem> {
+        let name = dataset
             .strip_prefix(&self.root)
-            .unwrap_or(line)
+            .unwrap_or(dataset)
             .replace('/', "-");
         let folder = self.mounts.join(format!("spent{name}"));
         let path = folder.display().to_string();
-        zfs(&["set", "canmount=noauto", line])?;
-        zfs(&["set", &format!("mountpoint={path}"), line])?;
-        mount(line, &folder)?;
+        zfs(&["set", "canmount=noauto", dataset])?;
+        zfs(&["set", &format!("mountpoint={path}"), dataset])?;
+        mount(dataset, &folder)?;
         // `.zfs` is left out, since removing a folder in it would destroy a snapshot.
         let entries = [
             &path,
@@ -110,9 +113,9 @@ impl Zfs {
             ".zfs",
         ];
         let remove = ["-exec", "rm", "-rf", "--one-file-system", "{}", "+"];
-        let removed = call_on(line, "find", &[entries.as_slice(), &remove].concat());
-        unmount(line, &folder).and(removed)?;
-        zfs(&["set", &format!("{ROLE}=spent"), line]).map(drop)
+        let removed = call_on(dataset, "find", &[entries.as_slice(), &remove].concat());
+        unmount(dataset, &folder).and(removed)?;
+        zfs(&["set", &format!("{ROLE}=spent"), dataset]).map(drop)
     }
 
     /// Logs why space cannot be freed. Each reason is logged only once between two sweeps.
@@ -126,11 +129,11 @@ impl Zfs {
 }
 
 /// Unmounts a dataset, and resets its mount point.
-pub(super) fn unmount(line: &str, folder: &Path) -> Result<(), Problem> {
+pub(super) fn unmount(dataset: &str, folder: &Path) -> Result<(), Problem> {
     if files::is_mounted(folder) {
-        zfs(&["unmount", line])?;
+        zfs(&["unmount", dataset])?;
     }
     // Removing the folder also unmounts it in the namespaces of earlier services.
     let _ = std::fs::remove_dir(folder);
-    zfs(&["inherit", "mountpoint", line]).map(drop)
+    zfs(&["inherit", "mountpoint", dataset]).map(drop)
 }

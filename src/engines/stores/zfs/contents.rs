@@ -18,16 +18,22 @@ impl Zfs {
             if name != self.parent(server) {
                 continue;
             }
-            let family = self.read_datasets(server)?;
-            let point = family.marks.iter().find_map(|mark| mark.snapshot());
-            let foreign = family.marks.iter().find(|mark| mark.kind == Kind::Foreign);
-            let found = (family
+            let datasets = self.read_datasets(server)?;
+            let point = datasets
+                .marks
+                .iter()
+                .find_map(|zfs_snapshot| zfs_snapshot.snapshot());
+            let foreign = datasets
+                .marks
+                .iter()
+                .find(|zfs_snapshot| zfs_snapshot.kind == Kind::Foreign);
+            let content = (datasets
                 .dataset_with_role(Role::Volume)
                 .map(|_| Content::Volume(server)))
             .or(point.map(|snapshot| Content::Snapshot(server, snapshot.point)))
-            .or(foreign.map(|mark| Content::Foreign(mark.name.clone())));
-            if found.is_some() {
-                return Ok(found);
+            .or(foreign.map(|zfs_snapshot| Content::Foreign(zfs_snapshot.name.clone())));
+            if content.is_some() {
+                return Ok(content);
             }
         }
         let files = Content::foreign_content_in(&self.home(), |name| {

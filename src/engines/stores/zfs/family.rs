@@ -161,15 +161,15 @@ impl ServerDatasets {
             };
             let snapshot = name
                 .split_once('@')
-                .filter(|(line, _)| family.dataset_named(line).is_some());
-            if let Some((line, label)) = snapshot {
+                .filter(|(dataset, _)| family.dataset_named(dataset).is_some());
+            if let Some((dataset, label)) = snapshot {
                 let kind = Kind::of(label, number("guid"), text("defer_destroy") == Some("on"));
                 if kind == Kind::Foreign {
                     family.foreign.push(name.to_owned());
                 }
                 family.marks.push(ZfsSnapshot {
                     name: name.to_owned(),
-                    line: line.to_owned(),
+                    line: dataset.to_owned(),
                     kind,
                     is_held: number("userrefs") > 0,
                     guid: number("guid"),
@@ -187,26 +187,30 @@ impl ServerDatasets {
                 family.foreign.push(name.to_owned());
             }
         }
-        family.marks.sort_by_key(|mark| mark.created);
+        family
+            .marks
+            .sort_by_key(|zfs_snapshot| zfs_snapshot.created);
         family
     }
 
     pub(super) fn dataset_with_role(&self, role: Role) -> Option<&Dataset> {
-        self.lines.iter().find(|line| line.role == role)
+        self.lines.iter().find(|dataset| dataset.role == role)
     }
 
-    pub(super) fn dataset_of(&self, mark: &ZfsSnapshot) -> Option<&Dataset> {
-        self.dataset_named(&mark.line)
+    pub(super) fn dataset_of(&self, zfs_snapshot: &ZfsSnapshot) -> Option<&Dataset> {
+        self.dataset_named(&zfs_snapshot.line)
     }
 
     pub(super) fn find_point(&self, point: RecoveryPointId) -> Option<&ZfsSnapshot> {
         self.marks
             .iter()
-            .find(|mark| mark.kind == Kind::Point(point))
+            .find(|zfs_snapshot| zfs_snapshot.kind == Kind::Point(point))
     }
 
-    pub(super) fn last_snapshot_of(&self, line: &str) -> Option<&ZfsSnapshot> {
-        self.marks.iter().rfind(|mark| mark.line == line)
+    pub(super) fn last_snapshot_of(&self, dataset: &str) -> Option<&ZfsSnapshot> {
+        self.marks
+            .iter()
+            .rfind(|zfs_snapshot| zfs_snapshot.line == dataset)
     }
 
     /// Whether a stream with this base can be received into the base's own dataset. Later snapshots
@@ -214,26 +218,28 @@ impl ServerDatasets {
     pub(super) fn can_receive_after(&self, base: &ZfsSnapshot) -> bool {
         let last_own = self
             .snapshots_of(&base.line)
-            .filter(|mark| mark.kind != Kind::Foreign)
+            .filter(|zfs_snapshot| zfs_snapshot.kind != Kind::Foreign)
             .last();
         last_own.is_some_and(|last| last.name == base.name)
             && self
                 .dataset_of(base)
-                .is_some_and(|line| line.role == Role::SnapshotHolder)
+                .is_some_and(|dataset| dataset.role == Role::SnapshotHolder)
     }
 
     /// The cleanup steps that are possible now, the most urgent first.
     pub(super) fn cleanup_steps(&self) -> impl Iterator<Item = CleanupStep> {
-        let is_free = |mark: &&ZfsSnapshot| !mark.is_held && self.clones_of(mark).next().is_none();
+        let is_free = |zfs_snapshot: &&ZfsSnapshot| {
+            !zfs_snapshot.is_held && self.clones_of(zfs_snapshot).next().is_none()
+        };
         let garbage = self
             .marks
             .iter()
-            .filter(|mark| mark.kind == Kind::Garbage)
+            .filter(|zfs_snapshot| zfs_snapshot.kind == Kind::Garbage)
             .filter(is_free);
-        let idle = || self.lines.iter().filter(|line| !line.is_writable());
-        let bare = idle().filter(|line| {
-            self.last_snapshot_of(&line.name).is_none()
-                && !self.has_items_of_other_programs(&line.name)
+        let idle = || self.lines.iter().filter(|dataset| !dataset.is_writable());
+        let without_snapshots = idle().filter(|dataset| {
+            self.last_snapshot_of(&dataset.name).is_none()
+                && !self.has_items_of_other_programs(&dataset.name)
         });
         let is_parent_empty = self.lines.is_empty() && self.foreign.is_empty();
         let parent = if is_parent_empty {
@@ -243,36 +249,40 @@ impl ServerDatasets {
         };
         // A promoted clone takes over all snapshots of its origin dataset, which can then be
         // destroyed.
-        let promotable = idle().filter_map(|line| {
+        let promotable = idle().filter_map(|dataset| {
             let is_needed = |clone: &&Dataset| clone.is_writable() || self.has_points(clone);
-            self.clones_of(self.last_snapshot_of(&line.name)?)
+            self.clones_of(self.last_snapshot_of(&dataset.name)?)
                 .find(is_needed)
         });
-        let spent = idle().filter(|line| {
-            line.role == Role::SnapshotHolder
-                && !self.has_points(line)
-                && self.has_items_of_other_programs(&line.name)
+        let to_empty = idle().filter(|dataset| {
+            dataset.role == Role::SnapshotHolder
+                && !self.has_points(dataset)
+                && self.has_items_of_other_programs(&dataset.name)
         });
         let to_destroy = garbage
-            .map(|mark| &mark.name)
-            .chain(bare.map(|line| &line.name))
+            .map(|zfs_snapshot| &zfs_snapshot.name)
+            .chain(without_snapshots.map(|dataset| &dataset.name))
             .chain(parent);
         to_destroy
             .map(|name| CleanupStep::Destroy(name.clone()))
-            .chain(promotable.map(|line| CleanupStep::Promote(line.name.clone())))
-            .chain(spent.map(|line| CleanupStep::Empty(line.name.clone())))
+            .chain(promotable.map(|dataset| CleanupStep::Promote(dataset.name.clone())))
+            .chain(to_empty.map(|dataset| CleanupStep::Empty(dataset.name.clone())))
     }
 
     /// Warnings about dropped snapshots that other programs keep from being freed, with remedies.
     pub(super) fn cleanup_warnings(&self) -> impl Iterator<Item = String> {
-        let dropped = || self.marks.iter().filter(|mark| mark.is_dropped());
-        let held = dropped().filter(|mark| mark.is_held).map(|ZfsSnapshot { name, .. }| {
+        let dropped = || {
+            self.marks
+                .iter()
+                .filter(|zfs_snapshot| zfs_snapshot.is_dropped())
+        };
+        let hold_warnings = dropped().filter(|zfs_snapshot| zfs_snapshot.is_held).map(|ZfsSnapshot { name, .. }| {
             format!("another program holds the dropped recovery point {name}; see `zfs holds {name}`")
         });
         let clones = dropped()
-            .flat_map(|mark| self.clones_of(mark))
-            .filter(|line| line.role == Role::Emptied);
-        held.chain(clones.map(|Dataset { name, .. }| {
+            .flat_map(|zfs_snapshot| self.clones_of(zfs_snapshot))
+            .filter(|dataset| dataset.role == Role::Emptied);
+        hold_warnings.chain(clones.map(|Dataset { name, .. }| {
             format!(
                 "{name} stays for another program's snapshots or bookmarks, and keeps a dropped recovery \
                  point; if they are not needed, run `zfs destroy -r {name}`"
@@ -281,29 +291,31 @@ impl ServerDatasets {
     }
 
     pub(super) fn dataset_named(&self, name: &str) -> Option<&Dataset> {
-        self.lines.iter().find(|line| line.name == name)
+        self.lines.iter().find(|dataset| dataset.name == name)
     }
 
-    fn snapshots_of(&self, line: &str) -> impl Iterator<Item = &ZfsSnapshot> {
-        self.marks.iter().filter(move |mark| mark.line == line)
+    fn snapshots_of(&self, dataset: &str) -> impl Iterator<Item = &ZfsSnapshot> {
+        self.marks
+            .iter()
+            .filter(move |zfs_snapshot| zfs_snapshot.line == dataset)
     }
 
-    fn clones_of(&self, mark: &ZfsSnapshot) -> impl Iterator<Item = &Dataset> {
+    fn clones_of(&self, zfs_snapshot: &ZfsSnapshot) -> impl Iterator<Item = &Dataset> {
         self.lines
             .iter()
-            .filter(|line| line.origin.as_ref() == Some(&mark.name))
+            .filter(|dataset| dataset.origin.as_ref() == Some(&zfs_snapshot.name))
     }
 
-    fn has_points(&self, line: &Dataset) -> bool {
-        self.snapshots_of(&line.name)
-            .any(|mark| mark.snapshot().is_some())
+    fn has_points(&self, dataset: &Dataset) -> bool {
+        self.snapshots_of(&dataset.name)
+            .any(|zfs_snapshot| zfs_snapshot.snapshot().is_some())
     }
 
     /// Whether a dataset has snapshots, bookmarks or children of other programs. ZFS would destroy
     /// the bookmarks with the dataset, without a warning.
-    fn has_items_of_other_programs(&self, line: &str) -> bool {
+    fn has_items_of_other_programs(&self, dataset: &str) -> bool {
         self.foreign.iter().any(|name| {
-            name.strip_prefix(line)
+            name.strip_prefix(dataset)
                 .is_some_and(|rest| rest.starts_with(['@', '#', '/']))
         })
     }

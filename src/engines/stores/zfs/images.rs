@@ -16,10 +16,10 @@ impl Zfs {
     /// The full name of a snapshot.
     pub(super) fn snapshot_name(&self, key: PointKey) -> Result<String, Problem> {
         let (server, point) = key;
-        self.with_datasets(server, |family| {
-            family
+        self.with_datasets(server, |datasets| {
+            datasets
                 .find_point(point)
-                .map(|mark| mark.name.clone())
+                .map(|zfs_snapshot| zfs_snapshot.name.clone())
                 .ok_or_else(|| no_snapshot(point))
         })
     }
@@ -35,11 +35,11 @@ impl Zfs {
     }
 
     /// The id of the image of which one of a server's datasets is a clone.
-    pub(super) fn image_of(&self, server: ServerId, family: &ServerDatasets) -> Option<ServerId> {
-        let origins = family
+    pub(super) fn image_of(&self, server: ServerId, datasets: &ServerDatasets) -> Option<ServerId> {
+        let origins = datasets
             .lines
             .iter()
-            .filter_map(|line| line.origin.as_deref());
+            .filter_map(|dataset| dataset.origin.as_deref());
         origins
             .filter_map(|origin| self.owner_of(origin))
             .find(|owner| *owner != server)
@@ -50,7 +50,7 @@ impl Zfs {
         &self,
         server: ServerId,
         point: RecoveryPointId,
-        mark: &ZfsSnapshot,
+        zfs_snapshot: &ZfsSnapshot,
     ) -> Result<bool, Problem> {
         // An image's snapshot has the same id for server and point. Any other needs no further
         // check.
@@ -68,7 +68,7 @@ impl Zfs {
         ])?;
         let mut rows = table.lines().filter_map(|row| row.split_once('\t'));
         Ok(rows.any(|(name, origin)| {
-            origin == mark.name && self.owner_of(name).is_some_and(|owner| owner != server)
+            origin == zfs_snapshot.name && self.owner_of(name).is_some_and(|owner| owner != server)
         }))
     }
 }

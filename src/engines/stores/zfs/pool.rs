@@ -30,7 +30,7 @@ pub(in crate::stores) fn make(root: &str, records: &Path) -> Result<(), Problem>
     }
     if let Some(remedy) = root
         .rsplit_once('/')
-        .and_then(|(above, _)| load_key_command(above))
+        .and_then(|(parent, _)| load_key_command(parent))
     {
         let what = format!("{root} would be encrypted with a key that is not loaded");
         return Err(Problem::new(

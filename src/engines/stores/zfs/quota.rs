@@ -68,20 +68,20 @@ impl Zfs {
     }
 
     pub(super) fn set_refquota(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
-        self.with_datasets(server, |family| {
-            let Some(line) = family.dataset_with_role(Role::Volume) else {
+        self.with_datasets(server, |datasets| {
+            let Some(dataset) = datasets.dataset_with_role(Role::Volume) else {
                 return Ok(());
             };
             let set =
-                |bytes: u64| zfs(&["set", &format!("refquota={bytes}"), &line.name]).map(drop);
+                |bytes: u64| zfs(&["set", &format!("refquota={bytes}"), &dataset.name]).map(drop);
             match set(bytes) {
                 // The guest has written past the limit meanwhile, and might do so at every try.
                 Err(problem) if problem.detail.contains("less than current") => {
-                    let [used, present] =
-                        numeric_properties(&line.name, ["referenced", "refquota"])?;
-                    let ahead = used + LEAD_BYTES;
-                    if present == 0 || ahead < present {
-                        set(ahead)
+                    let [used, current_limit] =
+                        numeric_properties(&dataset.name, ["referenced", "refquota"])?;
+                    let raised_limit = used + LEAD_BYTES;
+                    if current_limit == 0 || raised_limit < current_limit {
+                        set(raised_limit)
                     } else {
                         Ok(())
                     }

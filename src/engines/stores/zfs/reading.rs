@@ -19,11 +19,16 @@ impl Zfs {
         point: RecoveryPointId,
         read: ReadFolder<'_>,
     ) -> Result<(), Problem> {
-        self.with_datasets(server, |family| {
-            let mut left_over = family.lines.iter().filter(|line| line.role == Role::Reader);
-            left_over.try_for_each(|line| self.destroy_reader(server, &line.name))?;
-            let origin = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
-            let clone = self.new_dataset_name(server, family)?;
+        self.with_datasets(server, |datasets| {
+            let mut left_over = datasets
+                .lines
+                .iter()
+                .filter(|dataset| dataset.role == Role::Reader);
+            left_over.try_for_each(|dataset| self.destroy_reader(server, &dataset.name))?;
+            let origin = datasets
+                .find_point(point)
+                .ok_or_else(|| no_snapshot(point))?;
+            let clone = self.new_dataset_name(server, datasets)?;
             let folder = self.reader_folder(server);
             let role = format!("{ROLE}=reader");
             let mountpoint = format!("mountpoint={}", folder.display());

@@ -112,8 +112,11 @@ fn a_routed_address_is_served_too(host: &Host) {
     host.ok(make(epoch_token(4), image(&host.scratch.0), None));
     host.ok(EngineRequest::Start(epoch_token(4), definition));
     wait_until("the agent answers", || host.open(script(4, "true")).is_ok());
-    let said = host.session(script(4, "cat /said"), b"").text();
-    assert!(said.contains("bound 203.0.113.0 32 169.254.1.1 "), "{said}");
+    let hook_log = host.session(script(4, "cat /said"), b"").text();
+    assert!(
+        hook_log.contains("bound 203.0.113.0 32 169.254.1.1 "),
+        "{hook_log}"
+    );
     host.stop(4, 0);
 }
 
@@ -167,12 +170,12 @@ fn commands_pass_through(host: &Host) {
         (&outcome.data[..], &outcome.errors[..], outcome.end),
         (&b"b\0b"[..], &b"wrong\n"[..], Ok(3))
     );
-    let exec = |words: &[&str], more: Exec| {
+    let exec = |arguments: &[&str], options: Exec| {
         SessionRequest::Exec(
             server(1),
             Exec {
-                command: words.iter().map(|word| (*word).to_owned()).collect(),
-                ..more
+                command: arguments.iter().map(|word| (*word).to_owned()).collect(),
+                ..options
             },
         )
     };
@@ -227,7 +230,7 @@ fn commands_pass_through(host: &Host) {
 }
 
 fn files_are_copied(host: &Host) {
-    let bytes = Vec::from_iter((0..600_000_u32).map(|at| (at % 251) as u8));
+    let bytes = Vec::from_iter((0..600_000_u32).map(|index| (index % 251) as u8));
     run(
         host,
         "mkdir '/a b'; echo old >'/a b/one'; chmod 640 '/a b/one'; ln -s one '/a b/link'",
@@ -256,7 +259,7 @@ fn files_are_copied(host: &Host) {
     );
     host.session(SessionRequest::Upload(file("/disk", true)), b"no archive")
         .assert_failed(ProblemCode::EngineFailed, "tar");
-    for (path, code, words) in [
+    for (path, code, expected_text) in [
         ("/none/$(reboot)", ProblemCode::Missing, "'/none/$(reboot)'"),
         ("/disk", ProblemCode::Invalid, "is a folder"),
         ("/dev/zero", ProblemCode::Invalid, "is a device"),
@@ -264,9 +267,13 @@ fn files_are_copied(host: &Host) {
         host.refuses_session(
             SessionRequest::Download(file(path, false), None),
             code,
-            words,
+            expected_text,
         );
-        host.refuses_session(SessionRequest::Upload(file(path, false)), code, words);
+        host.refuses_session(
+            SessionRequest::Upload(file(path, false)),
+            code,
+            expected_text,
+        );
     }
     wait_until("no folder of a copy is left", || {
         run(host, "ls /var/tmp").is_empty()

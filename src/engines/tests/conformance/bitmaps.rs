@@ -151,13 +151,13 @@ fn a_snapshot_holds_what_has_changed_also_after_a_restart_and_says_why_not() {
     let pair = Pair::new(16);
     let source = &pair.source;
     let numbers = std::cell::Cell::new(1);
-    let changes = |commands: &[&str], most_bytes: u64| {
+    let changes = |commands: &[&str], max_bytes: u64| {
         for command in commands.iter() {
             pair.write(command);
         }
         let sent = pair.copy_and_compare(numbers.replace(numbers.get() + 1) + 1);
         assert!(
-            sent.base.is_some() && sent.rate.bytes < most_bytes + 4_096,
+            sent.base.is_some() && sent.rate.bytes < max_bytes + 4_096,
             "{commands:?}: {sent:?}"
         );
         sent.fallback

@@ -91,7 +91,7 @@ fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
         &host,
         "link add lan up type veth peer name wire; link set wire up; address add 192.0.2.5/24 dev lan",
     );
-    for (way, words) in [
+    for (ip_command, expected_text) in [
         (
             "address add 10.9.0.7/32 dev lan",
             "the address 10.9.0.7/32 on lan",
@@ -105,9 +105,9 @@ fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
             "the route to 10.9.0.128/25 on lan",
         ),
     ] {
-        ip(&host, way);
-        host.refuses(start(), ProblemCode::Missing, words);
-        ip(&host, &way.replace(" add ", " delete "));
+        ip(&host, ip_command);
+        host.refuses(start(), ProblemCode::Missing, expected_text);
+        ip(&host, &ip_command.replace(" add ", " delete "));
     }
     assert_eq!(host.run("ip -brief link show type bridge"), "");
 
@@ -173,27 +173,27 @@ fn an_own_bridge_gets_the_gateway_of_a_network_that_is_added_again() {
 fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
     require_root!();
     let host = host_with(StoreKind::Btrfs, 1);
-    let look = |bridge, range: &str, gateway: &str| {
-        let look =
+    let inspect = |bridge, range: &str, gateway: &str| {
+        let inspect =
             || engines::inspect_bridge(bridge, range.parse().unwrap(), gateway.parse().unwrap());
         let BridgeView {
             interface,
             is_range_reached,
             ..
-        } = host.as_user(look).unwrap();
+        } = host.as_user(inspect).unwrap();
         (interface, is_range_reached)
     };
     assert_eq!(
-        look("br9", "10.9.0.0/24", "10.9.0.254"),
+        inspect("br9", "10.9.0.0/24", "10.9.0.254"),
         (Interface::Missing, false)
     );
     host.start(1);
     assert_eq!(
-        look("br9", "10.9.0.0/16", "10.9.0.1"),
+        inspect("br9", "10.9.0.0/16", "10.9.0.1"),
         (Interface::OwnBridge, false)
     );
     assert_eq!(
-        look("lo", "10.9.0.0/24", "10.9.0.254"),
+        inspect("lo", "10.9.0.0/24", "10.9.0.254"),
         (Interface::NotABridge, false)
     );
 
@@ -202,16 +202,16 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
         &format!("link add old {UNMARKED}; address add fd08::1/64 dev old nodad"),
     );
     assert_eq!(
-        look("old", "fd08::/64", "fd08::1"),
+        inspect("old", "fd08::/64", "fd08::1"),
         (Interface::OwnBridge, false)
     );
     assert_eq!(
-        look("old", "fd08::/64", "fd08::2"),
+        inspect("old", "fd08::/64", "fd08::2"),
         (Interface::OtherBridge, true)
     );
     ip(&host, "link add lan master old type veth peer name wire");
     assert_eq!(
-        look("old", "fd08::/64", "fd08::1"),
+        inspect("old", "fd08::/64", "fd08::1"),
         (Interface::OtherBridge, true)
     );
     // A bridge as Docker makes it.
@@ -220,7 +220,7 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
         "link add docker0 address 02:42:00:00:00:01 up type bridge; address add 10.7.0.1/16 dev docker0",
     );
     assert_eq!(
-        look("docker0", "10.7.0.0/16", "10.7.0.1"),
+        inspect("docker0", "10.7.0.0/16", "10.7.0.1"),
         (Interface::OtherBridge, true)
     );
 }
@@ -231,9 +231,9 @@ fn the_hosts_user_sees_whether_a_bridge_has_an_uplink() {
     let host = host_with(StoreKind::Btrfs, 1);
     let after = |change: &str| {
         ip(&host, change);
-        let look =
+        let inspect =
             || engines::inspect_bridge("up0", "10.6.0.0/24".parse().unwrap(), [10, 6, 0, 1].into());
-        host.as_user(look).unwrap().uplink
+        host.as_user(inspect).unwrap().uplink
     };
     assert_eq!(after("link add up0 up type bridge"), Some(Uplink::NoPort));
     assert_eq!(
@@ -344,10 +344,10 @@ fn leave_the_bridge_alone(kind: StoreKind) {
         "link add lan address fc:ff:00:00:00:01 mtu 9000 type veth peer name wire",
     );
     let is_as_its_nic = || {
-        let shown = host.run("ip link show br9");
+        let link_text = host.run("ip link show br9");
         assert!(
-            shown.contains("mtu 9000") && shown.contains("ether fc:ff:00:00:00:01"),
-            "{shown}"
+            link_text.contains("mtu 9000") && link_text.contains("ether fc:ff:00:00:00:01"),
+            "{link_text}"
         );
     };
     for _started_then_plugged_in_again in 0..2 {

@@ -112,7 +112,7 @@ fn a_disk_that_names_another_path_is_refused_in_every_format() {
     // The flag HasParent follows the block size in the first entry of a VHDX's metadata.
     let with_parent = r"cp vhdx bad; at=$(grep -obUa metadata bad | head -1 | cut -d: -f1)
         printf '\2' | dd of=bad bs=1 seek=$((at + 65536 + 4)) conv=notrunc status=none";
-    for (script, words) in [
+    for (script, expected_text) in [
         (
             "qemu-img create -q -f vmdk -b vmdk -F vmdk bad",
             "has a backing file",
@@ -152,7 +152,7 @@ fn a_disk_that_names_another_path_is_refused_in_every_format() {
         host.refuses(
             make(epoch_token(1), image(&host.scratch.0.join("bad")), None),
             ProblemCode::Invalid,
-            words,
+            expected_text,
         );
     }
 }
@@ -192,7 +192,7 @@ fn an_ova_is_read_through_its_descriptor() {
 fn a_file_that_fails_a_proof_of_its_own_is_refused() {
     require_root!();
     let host = host_with_disks();
-    for (script, words) in [
+    for (script, expected_text) in [
         ("head -c 600K vmdk >given", "cut short"),
         ("head -c -512 vmdk >given", "cut short"),
         (
@@ -236,14 +236,17 @@ fn a_file_that_fails_a_proof_of_its_own_is_refused() {
         ("printf 'VMA\\0' >given", "vma extract"),
     ] {
         shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
-        let said = host
+        let problem = host
             .execute(make(
                 epoch_token(1),
                 image(&host.scratch.0.join("given")),
                 None,
             ))
             .expect_err(script);
-        assert!(said.detail.contains(words), "{script}: {said}");
+        assert!(
+            problem.detail.contains(expected_text),
+            "{script}: {problem}"
+        );
     }
 }
 
@@ -451,14 +454,14 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     let script = format!(
         "hostname; cat ran; resolvectl dns eth0; ip route; df -BG --output=size /; {is_password}"
     );
-    let told = over_ssh(&host, "10.9.0.1", &script);
+    let output = over_ssh(&host, "10.9.0.1", &script);
     for part in [
         "pbx1\nonce\n",
         "10.9.0.53",
         "default via 10.9.0.254",
         " 2G\n1",
     ] {
-        assert!(told.contains(part), "{part}: {told}");
+        assert!(output.contains(part), "{part}: {output}");
     }
     crate::host::wait_until("the agent answers", || {
         host.open(crate::session::script(1, "true")).is_ok()

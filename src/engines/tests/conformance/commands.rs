@@ -71,7 +71,7 @@ fn streams_and_exit_codes_pass_through(host: &Host) {
         host.session(script(1, "kill -TERM $$"), &bytes).end,
         Ok(143)
     );
-    for (program, code, words) in [
+    for (program, code, expected_text) in [
         ("nonsense", 127, "no program 'nonsense'"),
         ("/etc/passwd", 126, "Permission denied"),
     ] {
@@ -83,7 +83,8 @@ fn streams_and_exit_codes_pass_through(host: &Host) {
             b"",
         );
         assert!(
-            failed.end == Ok(code) && String::from_utf8_lossy(&failed.errors).contains(words),
+            failed.end == Ok(code)
+                && String::from_utf8_lossy(&failed.errors).contains(expected_text),
             "{failed:?}"
         );
     }
@@ -280,8 +281,8 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
     host.stop(1, 0);
     host.start(1);
     follower.read_until("again");
-    let kept = host.session(output(false), b"").text();
-    let lines: Vec<_> = kept
+    let console_output = host.session(output(false), b"").text();
+    let lines: Vec<_> = console_output
         .lines()
         .map(|line| line.split(" at 2").next().unwrap())
         .collect();
@@ -299,11 +300,12 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
     let flood = "{ busybox head -c 2200000 /dev/zero; echo the end; } >/dev/console";
     host.session(script(1, flood), b"").text();
     follower.read_until("the end");
-    let kept = host.session(output(false), b"").text();
+    let console_output = host.session(output(false), b"").text();
     assert!(
-        (1 << 20..2 << 20).contains(&kept.len()) && kept.ends_with("the end\r\n"),
+        (1 << 20..2 << 20).contains(&console_output.len())
+            && console_output.ends_with("the end\r\n"),
         "{}",
-        kept.len()
+        console_output.len()
     );
     host.ok(EngineRequest::Wipe(epoch_token(1)));
     assert_eq!(follower.finish().end, Ok(0));
@@ -414,9 +416,9 @@ fn runs(host: &Host, line: &str) -> bool {
     let mut processes = fs::read_dir(format!("/proc/{}/root/proc", host.init(1)))
         .unwrap()
         .flatten();
-    let words = format!("{}\0", line.replace(' ', "\0"));
+    let cmdline = format!("{}\0", line.replace(' ', "\0"));
     processes.any(|entry| {
-        fs::read_to_string(entry.path().join("cmdline")).is_ok_and(|text| text == words)
+        fs::read_to_string(entry.path().join("cmdline")).is_ok_and(|text| text == cmdline)
     })
 }
 

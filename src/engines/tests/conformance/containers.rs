@@ -178,8 +178,8 @@ fn the_five_busiest_processes_are_listed() {
     host.start(1);
     wait_until("the busy processes lead the list", || {
         let top = host.usage(1).processes;
-        let is_busy = |at: usize| {
-            top[at].name == "b) \u{fffd}usy" && top[at].cpu_permille > 0 && top[at].id < 20
+        let is_busy = |index: usize| {
+            top[index].name == "b) \u{fffd}usy" && top[index].cpu_permille > 0 && top[index].id < 20
         };
         top.len() == 5 && is_busy(0) && is_busy(1) && top[0].memory_bytes > 0
     });
@@ -214,26 +214,30 @@ fn a_clone_finishes_while_the_disk_is_saturated() {
 fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let trial = |number| EngineRequest::TestBoot(epoch_token(number), host.definition(number));
+    let test_boot = |number| EngineRequest::TestBoot(epoch_token(number), host.definition(number));
     host.ok(make_template(epoch_token(1), "registrar"));
     host.ok(make_template(epoch_token(2), "busybox"));
     host.make_script(3, "sleep 0.5; echo no licence", "");
     host.ok(make_template(epoch_token(4), "registrar"));
-    let late = "#!/bin/sh\nsleep 12\nexec /usr/bin/palisade registrar\n";
-    fs::write(host.volume(4).join("rootfs/etc/services.d/registrar"), late).unwrap();
-    for (number, mishap) in [
+    let late_script = "#!/bin/sh\nsleep 12\nexec /usr/bin/palisade registrar\n";
+    fs::write(
+        host.volume(4).join("rootfs/etc/services.d/registrar"),
+        late_script,
+    )
+    .unwrap();
+    for (number, route_change) in [
         (5, "ip route add 192.0.0.0/24 via 10.9.0.99"),
         (6, "ip route del default"),
     ] {
         host.ok(make_template(epoch_token(number), "registrar"));
-        let script = format!("#!/bin/sh\n{mishap}\nexec /usr/bin/palisade registrar\n");
+        let script = format!("#!/bin/sh\n{route_change}\nexec /usr/bin/palisade registrar\n");
         fs::write(
             host.volume(number).join("rootfs/etc/services.d/registrar"),
             script,
         )
         .unwrap();
     }
-    let patient = |number| {
+    let test_boot_expecting_sip = |number| {
         EngineRequest::TestBoot(
             epoch_token(number),
             RunConfig {
@@ -243,11 +247,11 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
         )
     };
     std::thread::scope(|scope| {
-        let expected = scope.spawn(|| host.ok(patient(4)));
-        let closed = scope.spawn(|| host.ok(patient(5)));
-        let mended = scope.spawn(|| host.ok(patient(6)));
-        let silent = scope.spawn(|| host.ok(trial(2)));
-        assert_eq!(host.ok(trial(1)), EngineResponse::Reached);
+        let expected = scope.spawn(|| host.ok(test_boot_expecting_sip(4)));
+        let closed = scope.spawn(|| host.ok(test_boot_expecting_sip(5)));
+        let mended = scope.spawn(|| host.ok(test_boot_expecting_sip(6)));
+        let silent = scope.spawn(|| host.ok(test_boot(2)));
+        assert_eq!(host.ok(test_boot(1)), EngineResponse::Reached);
         assert_eq!(host.running(), []);
         assert_eq!(
             host.run("ip -oneline link").lines().count(),
@@ -267,10 +271,10 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
     });
     // This server must end within the limit of a boot, which a slow machine misses while the others
     // run.
-    host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");
+    host.refuses(test_boot(3), ProblemCode::EngineFailed, "no licence");
     assert_eq!(host.stop(2, 0), None);
     host.start(1);
-    host.refuses(trial(1), ProblemCode::Invalid, "runs here");
+    host.refuses(test_boot(1), ProblemCode::Invalid, "runs here");
     assert_eq!(host.running(), [running(1)]);
 }
 

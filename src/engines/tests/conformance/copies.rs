@@ -81,10 +81,14 @@ fn copy_in_both_directions(kind: StoreKind) {
     late.send(Frame::End);
     late.finish().assert_failed(Missing, "no volume");
     assert_eq!(host.download_from(1, "/srv/link", point(1)), b"one\n");
-    let from =
+    let download_from_point =
         |point| SessionRequest::Download(path("/nothing", false), Some((POOL.to_owned(), point)));
-    host.refuses_session(from(point(1)), Missing, "no file or folder '/nothing'");
-    host.refuses_session(from(point(2)), Missing, "no recovery point");
+    host.refuses_session(
+        download_from_point(point(1)),
+        Missing,
+        "no file or folder '/nothing'",
+    );
+    host.refuses_session(download_from_point(point(2)), Missing, "no recovery point");
     assert_eq!(temporary_drafts(&host), 0);
     if kind == StoreKind::Zfs {
         a_snapshot_is_read_through_a_clone_that_does_not_keep_it(&host);
@@ -92,9 +96,9 @@ fn copy_in_both_directions(kind: StoreKind) {
 }
 
 fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
-    let from = Some((POOL.to_owned(), point(1)));
+    let source = Some((POOL.to_owned(), point(1)));
     let session = host
-        .open(SessionRequest::Download(path("/bin", true), from))
+        .open(SessionRequest::Download(path("/bin", true), source))
         .unwrap();
     let origins = host.run("zfs list -H -o origin");
     assert!(origins.contains(&format!("@{}", point(1))), "{origins}");
@@ -137,10 +141,14 @@ fn downloads_show_the_guests_own_files(host: &Host) {
             .unwrap(),
         1_700_000_000
     );
-    let all = listing(host, "/");
+    let root_listing = listing(host, "/");
     assert!(
-        all.iter().any(|line| line.starts_with("root/proc "))
-            && !all.iter().any(|line| line.starts_with("root/proc/"))
+        root_listing
+            .iter()
+            .any(|line| line.starts_with("root/proc "))
+            && !root_listing
+                .iter()
+                .any(|line| line.starts_with("root/proc/"))
     );
 
     let secret = host.scratch.0.join("secret");
@@ -221,7 +229,7 @@ fn uploads_merge_like_cp(host: &Host) {
 fn failed_uploads_change_nothing(host: &Host) {
     let state = || (listing(host, "/srv"), listing(host, "/memory"));
     let before = state();
-    let start = || {
+    let valid_prefix = || {
         Layer::default()
             .file("pbx/sip.conf", "lost")
             .file("pbx/more/file", "lost")
@@ -231,19 +239,19 @@ fn failed_uploads_change_nothing(host: &Host) {
     huge.set_mode(0o644);
     huge.set_size(1 << 40);
     huge.set_cksum();
-    for (archive, code, words) in [
+    for (archive, code, expected_text) in [
         (
-            start().file("pbx/../../etc/passwd", "").plain(),
+            valid_prefix().file("pbx/../../etc/passwd", "").plain(),
             Invalid,
             "outside its top entry",
         ),
         (
-            start().file("other", "").plain(),
+            valid_prefix().file("other", "").plain(),
             Invalid,
             "outside its top entry",
         ),
         (
-            start()
+            valid_prefix()
                 .with(Symlink, "pbx/a", "/etc")
                 .file("pbx/a/passwd", "")
                 .plain(),
@@ -251,17 +259,21 @@ fn failed_uploads_change_nothing(host: &Host) {
             "below a file or a link",
         ),
         (
-            start().with(Fifo, "pbx/fifo", "").plain(),
+            valid_prefix().with(Fifo, "pbx/fifo", "").plain(),
             Invalid,
             "no file, folder or link",
         ),
-        (start().file("pbx/old", "").plain(), Invalid, "is a folder"),
-        (start().plain()[..1024].to_vec(), Invalid, "cut off"),
+        (
+            valid_prefix().file("pbx/old", "").plain(),
+            Invalid,
+            "is a folder",
+        ),
+        (valid_prefix().plain()[..1024].to_vec(), Invalid, "cut off"),
         (vec![b'x'; 2048], Invalid, "damaged"),
         (huge.as_bytes().to_vec(), NoSpace, "does not fit"),
     ] {
         host.session(upload("/srv", true), &archive)
-            .assert_failed(code, words);
+            .assert_failed(code, expected_text);
     }
     // The first file is staged before the second one fills the file system.
     let too_large = Layer::default()
@@ -310,10 +322,10 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
             .map(|entry| entry.unwrap().file_name())
             .collect::<Vec<_>>()
     };
-    let earlier = names();
+    let earlier_names = names();
     session.send_data(&many.plain());
     session.send(Frame::End);
-    wait_until("the upload is staged", || names() != earlier);
+    wait_until("the upload is staged", || names() != earlier_names);
     host.kill_service();
     host.start_engine_service(&[]);
     assert_eq!(temporary_drafts(host), 0);
@@ -321,7 +333,7 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
     let is_complete =
         || fs::read_dir(folder.join("many")).is_ok_and(|files| files.count() == 1_000);
     wait_until("nothing is staged", || {
-        names().len() == earlier.len() + usize::from(is_complete())
+        names().len() == earlier_names.len() + usize::from(is_complete())
     });
 }
 

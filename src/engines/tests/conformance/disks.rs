@@ -49,8 +49,8 @@ const ECHO: &[u8] = &[
 /// A disk of 16 MiB with these bytes at these offsets, and the signature of a boot sector.
 fn disk(host: &Host, chunks: &[(usize, &[u8])]) -> PathBuf {
     let mut bytes = vec![0; 16 << 20];
-    for (at, chunk) in chunks.iter().chain(&[(510, &b"\x55\xaa"[..])]) {
-        bytes[*at..][..chunk.len()].copy_from_slice(chunk);
+    for (offset, chunk) in chunks.iter().chain(&[(510, &b"\x55\xaa"[..])]) {
+        bytes[*offset..][..chunk.len()].copy_from_slice(chunk);
     }
     let [raw, path] = ["raw", "disk"].map(|name| host.scratch.0.join(name));
     fs::write(&raw, bytes).unwrap();
@@ -243,7 +243,7 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
         )
         .text()
     };
-    for (typed, answer) in [("a", "bbb"), ("x", "yyy"), ("m", "nnn")] {
+    for (input, answer) in [("a", "bbb"), ("x", "yyy"), ("m", "nnn")] {
         let session = host.open(console()).unwrap();
         assert!(
             matches!(session.receive(), Frame::Errors(greeting) if greeting.ends_with(b"to leave.\r\n"))
@@ -251,11 +251,11 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
         host.refuses_session(console(), ProblemCode::Invalid, "another session");
         // The BIOS empties the port when it sets it up.
         wait_until("the guest answers", || {
-            session.send_data(typed.as_bytes());
+            session.send_data(input.as_bytes());
             output(&host).contains(answer)
         });
         session.read_until(answer);
-        if typed == "x" {
+        if input == "x" {
             host.start_engine_service(&[]);
         } else {
             session.send_data(b"\x1d");
@@ -290,7 +290,7 @@ fn a_disk_for_uefi_alone_is_refused() {
     ];
     let windows = (0x163, &b"Invalid partition table"[..]);
     let active = (462, &b"\x80"[..]);
-    let with_gpt = |more: &[(usize, &'static [u8])]| [&gpt[..], more].concat();
+    let with_gpt = |extra_chunks: &[(usize, &'static [u8])]| [&gpt[..], extra_chunks].concat();
     for chunks in [
         with_gpt(&[]),
         with_gpt(&[windows]),

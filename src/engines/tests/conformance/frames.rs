@@ -316,26 +316,28 @@ fn send(host: &Host, frames: impl Iterator<Item = (Mac, Frame)>) {
 /// Sends frames from the guest. Returns the names of those that reach the bridge: first the ones
 /// without the mark, then the ones with it. A frame's destination encodes its index in the list.
 fn arrivals(host: &Host, frames: &[(&'static str, Frame)]) -> [Vec<&'static str>; 2] {
-    let to = |index: usize| Mac([2, 0xee, 0, 0, 0, index as u8]);
+    let destination = |index: usize| Mac([2, 0xee, 0, 0, 0, index as u8]);
     let listed = |set: &str| host.run(&format!("nft list set bridge seen {set}"));
     host.run("nft flush set bridge seen plain ; flush set bridge seen marked");
-    let all = frames
+    let frames_with_sentinel = frames
         .iter()
         .map(|(_, frame)| frame.clone())
         .chain([arp(mac(1), OWN4)]);
     send(
         host,
-        all.enumerate().map(|(index, frame)| (to(index), frame)),
+        frames_with_sentinel
+            .enumerate()
+            .map(|(index, frame)| (destination(index), frame)),
     );
     wait_until("the last frame has come", || {
-        listed("plain").contains(&to(frames.len()).to_string())
+        listed("plain").contains(&destination(frames.len()).to_string())
     });
     ["plain", "marked"].map(listed).map(|listed| {
-        let come = frames
+        let arrived = frames
             .iter()
             .enumerate()
-            .filter(|(index, _)| listed.contains(&to(*index).to_string()));
-        come.map(|(_, (name, _))| *name).collect()
+            .filter(|(index, _)| listed.contains(&destination(*index).to_string()));
+        arrived.map(|(_, (name, _))| *name).collect()
     })
 }
 
@@ -370,12 +372,12 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
     assert_eq!(arrivals(&host, &honest()), [names(&honest()), Vec::new()]);
     assert_eq!(filtered(&host, 1), []);
 
-    let bad = Vec::from_iter(forged().into_iter().map(|(name, frame, _)| (name, frame)));
+    let forged_frames = Vec::from_iter(forged().into_iter().map(|(name, frame, _)| (name, frame)));
     let early = vec![(
         "from a guest that has no address yet",
         ipv6("::1", UDP, &udp(10_000, 5_060, &[])),
     )];
-    let all = [honest(), bad.clone(), hidden(), early].concat();
+    let all_frames = [honest(), forged_frames.clone(), hidden(), early].concat();
     let kinds = Vec::from_iter(BTreeSet::from_iter(
         forged().into_iter().map(|(.., kind)| kind),
     ));
@@ -388,7 +390,7 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
         )]
         .into_iter(),
     );
-    assert_eq!(arrivals(&host, &all), [names(&honest()), Vec::new()]);
+    assert_eq!(arrivals(&host, &all_frames), [names(&honest()), Vec::new()]);
     assert!(!host.run("bridge fdb show").contains(&mac(2).to_string()));
     assert_eq!(filtered(&host, 1), kinds);
 
@@ -398,17 +400,20 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
     ] {
         reconfigure(&host, 1, in_mode(&host, 1, mode));
         assert_eq!(
-            arrivals(&host, &all),
-            [names(&honest()), names(&bad)],
+            arrivals(&host, &all_frames),
+            [names(&honest()), names(&forged_frames)],
             "{mode}"
         );
         assert_eq!(filtered(&host, 1), reported, "{mode}");
     }
-    allowed_addresses_pass_and_leave_the_report(&host, &bad);
+    allowed_addresses_pass_and_leave_the_report(&host, &forged_frames);
     a_flood_of_one_kind_hides_no_other(&host);
 }
 
-fn allowed_addresses_pass_and_leave_the_report(host: &Host, bad: &[(&'static str, Frame)]) {
+fn allowed_addresses_pass_and_leave_the_report(
+    host: &Host,
+    forged_frames: &[(&'static str, Frame)],
+) {
     let range = |text: &str| AllowedAddress::Range(text.parse().unwrap());
     let allowed = vec![
         range("203.0.113.0/24"),
@@ -428,7 +433,7 @@ fn allowed_addresses_pass_and_leave_the_report(host: &Host, bad: &[(&'static str
         "an answer with a foreign MAC address",
         "a test of a foreign address",
     ];
-    assert_eq!(arrivals(host, bad), [passed.to_vec(), Vec::new()]);
+    assert_eq!(arrivals(host, forged_frames), [passed.to_vec(), Vec::new()]);
     let reported = filtered(host, 1);
     assert!(
         reported.contains(&Filtered::Mac(mac(3))) && !reported.contains(&Filtered::Mac(mac(4)))

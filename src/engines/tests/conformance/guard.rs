@@ -46,12 +46,16 @@ impl Lab {
         ));
         outside.run("ip link set wan up");
         outside.run("busybox sysctl -w net.ipv4.ip_unprivileged_port_start=53");
-        for (machine, end) in [(&host, 1), (&outside, 2), (&outside, 3)] {
+        for (machine, address_suffix) in [(&host, 1), (&outside, 2), (&outside, 3)] {
             for network in ["198.51.100.", "192.168.7."] {
-                machine.run(&format!("ip address add {network}{end}/24 dev wan"));
+                machine.run(&format!(
+                    "ip address add {network}{address_suffix}/24 dev wan"
+                ));
             }
             for network in ["2001:db8::", "fd07::"] {
-                machine.run(&format!("ip address add {network}{end}/64 dev wan nodad"));
+                machine.run(&format!(
+                    "ip address add {network}{address_suffix}/64 dev wan nodad"
+                ));
             }
         }
         outside.run("ip route add 10.9.0.0/24 via 192.168.7.1");
@@ -221,8 +225,8 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
 /// Closed connections do not count, nor do connections to machines other than hosts.
 fn services_in_use_are_found(lab: &Lab) {
     let at_hosts = ["10.9.0.254:3306", "198.51.100.2:3306", "[2001:db8::2]:3306"];
-    let _listeners =
-        [&lab.host, &lab.outside].map(|at| at.as_user(|| TcpListener::bind("[::]:3306").unwrap()));
+    let _listeners = [&lab.host, &lab.outside]
+        .map(|machine| machine.as_user(|| TcpListener::bind("[::]:3306").unwrap()));
     let connect = |to: &&str| in_guest(&lab.host, 1, || TcpStream::connect(*to).unwrap());
     let _open = Vec::from_iter(at_hosts.iter().chain(&["198.51.100.3:3306"]).map(connect));
     wait_until("the open connections to hosts are found", || {

@@ -94,7 +94,7 @@ fn bad_values_are_refused(host: &Host) {
         }],
         ..GuestSetup::default()
     };
-    for (setup, words) in [
+    for (setup, expected_text) in [
         (
             key("ssh-rsa AAAA"),
             "'ssh-rsa AAAA' is not a public SSH key",
@@ -111,11 +111,11 @@ fn bad_values_are_refused(host: &Host) {
         host.refuses(
             make_with(1, Contents::Template("busybox".into()), setup),
             ProblemCode::Invalid,
-            words,
+            expected_text,
         );
     }
     let asterisk = || Contents::Template("asterisk".into());
-    for (contents, setup, words) in [
+    for (contents, setup, expected_text) in [
         (
             asterisk(),
             account("1]", "Kx7-100-vQ"),
@@ -132,13 +132,17 @@ fn bad_values_are_refused(host: &Host) {
             "only a template",
         ),
     ] {
-        host.refuses(make_with(1, contents, setup), ProblemCode::Invalid, words);
+        host.refuses(
+            make_with(1, contents, setup),
+            ProblemCode::Invalid,
+            expected_text,
+        );
     }
     let machine = RunConfig {
         engine: EngineKind::Qemu,
         ..configured(host, 1, "10.9.0.53", "UTC")
     };
-    for (definition, words) in [
+    for (definition, expected_text) in [
         (
             configured(host, 1, "10.9.0.53", "../../etc"),
             "is not a time zone",
@@ -152,7 +156,7 @@ fn bad_values_are_refused(host: &Host) {
         host.refuses(
             EngineRequest::Start(epoch_token(1), definition),
             ProblemCode::Invalid,
-            words,
+            expected_text,
         );
     }
 }
@@ -317,7 +321,8 @@ fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
         original
             .iter()
             .zip(&clone)
-            .all(|(one, other)| one != other && one != "public")
+            .all(|(original_file, cloned_file)| original_file != cloned_file
+                && original_file != "public")
     );
     assert_eq!(identity(3), original);
     assert_eq!(file(host, 2, "etc/hostname"), "pbx2\n");
@@ -346,12 +351,12 @@ const PUT_KEYS: &str = r"
 fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
     let original = host.volume(1).join("rootfs");
     shell(&original, PUT_KEYS);
-    let given = [
+    let key_paths = [
         "etc/palisade/tls/key.pem",
         "etc/asterisk/tls/key.pem.before",
         IDENTITY[1],
     ];
-    let before = given.map(|path| file(host, 1, path));
+    let before = key_paths.map(|path| file(host, 1, path));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(2)));
     let snapshot = || Contents::Point {
         of: server(1),
@@ -435,19 +440,19 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
                 "{root:?}"
             );
         }
-        let left = shell(
+        let remaining_files = shell(
             &root,
             "stat -c %a opt/pbx/combined.pem; ls etc/asterisk/tls",
         );
-        assert_eq!(left, "640\nself-signed.sha256\n");
+        assert_eq!(remaining_files, "640\nself-signed.sha256\n");
         shell(&root, &format!("ssh-keygen -yf {}", IDENTITY[1]));
         assert_eq!(
             fs::read_to_string(root.join("etc/kamailio/tls/key.pem")).unwrap(),
             owners_key
         );
     }
-    for kept in [1, 13] {
-        assert_eq!(given.map(|path| file(host, kept, path)), before);
+    for number in [1, 13] {
+        assert_eq!(key_paths.map(|path| file(host, number, path)), before);
     }
 }
 
@@ -474,11 +479,14 @@ fn an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(host: &Hos
     assert_eq!(file(host, 3, "etc/hostname"), "mine\n");
     assert!(etc.join("resolv.conf").exists() && !etc.join("localtime").exists());
 
-    let odd = format!(
+    let odd_files_script = format!(
         "mkdir hostname; busybox mkfifo hosts; busybox ln -s {} resolv.conf",
         outside.display()
     );
-    host.shell(3, &format!("cd /etc; rm hostname hosts resolv.conf; {odd}"));
+    host.shell(
+        3,
+        &format!("cd /etc; rm hostname hosts resolv.conf; {odd_files_script}"),
+    );
     host.stop(3, 0);
     host.start(3);
     assert_eq!(
@@ -499,10 +507,10 @@ fn the_first_process_has_its_groups_and_its_console(host: &Host) {
     host.start(3);
     let seen = || host.shell(3, "cat /dev/shm/seen; :");
     wait_until("the first process has run", || seen().ends_with('\n'));
-    let none = "0".repeat(16);
+    let no_capabilities = "0".repeat(16);
     assert_eq!(
         seen(),
-        format!("1 xx=y b Uid: 5 5 5 5 Gid: 6 6 6 6 Groups: 6 7 8 CapPrm: {none}\n")
+        format!("1 xx=y b Uid: 5 5 5 5 Gid: 6 6 6 6 Groups: 6 7 8 CapPrm: {no_capabilities}\n")
     );
 }
 

@@ -19,12 +19,12 @@ pub(crate) fn check_health(
     host: &Host,
     health_checks: &[(u8, HealthProbe)],
 ) -> Vec<HealthCheckResult> {
-    let question = |(number, probe): &(u8, HealthProbe)| HealthCheck {
+    let to_check = |(number, probe): &(u8, HealthProbe)| HealthCheck {
         server: server(*number),
         probe: probe.clone(),
     };
     let EngineResponse::HealthCheckResults(replies) = host.ok(EngineRequest::CheckHealth(
-        health_checks.iter().map(question).collect(),
+        health_checks.iter().map(to_check).collect(),
     )) else {
         panic!("another answer")
     };
@@ -175,22 +175,22 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
 }
 
 fn no_customer_pays_for_health_checks(host: &Host, nic: &NicConfig) {
-    let billed = || {
-        let EngineResponse::Counters(all) = host.ok(EngineRequest::Counters(vec![server(1)]))
+    let billed_bytes = || {
+        let EngineResponse::Counters(counters) = host.ok(EngineRequest::Counters(vec![server(1)]))
         else {
             panic!("another answer")
         };
-        all[0].1.received_bytes.unwrap() + all[0].1.sent_bytes.unwrap()
+        counters[0].1.received_bytes.unwrap() + counters[0].1.sent_bytes.unwrap()
     };
-    let before = billed();
+    let before = billed_bytes();
     assert_eq!(
         check_health(host, &vec![(1, sip(nic, 5_060)); 100]),
         [Answered; 100]
     );
     // The checks have some 50,000 bytes. The guest's own ARP and IPv6 go on meanwhile.
-    assert!(billed() - before < 3_000);
+    assert!(billed_bytes() - before < 3_000);
     host.run("busybox ping -c 1 -s 5000 10.9.0.1");
-    assert!(billed() - before > 10_000);
+    assert!(billed_bytes() - before > 10_000);
 }
 
 /// The source addresses must rotate, since fail2ban counts the requests of each address.

@@ -57,8 +57,8 @@ macro_rules! require_root {
 }
 pub(crate) use require_root;
 
-pub(crate) fn not_run(why: &str) {
-    crate::not_run::report("conformance", why);
+pub(crate) fn not_run(reason: &str) {
+    crate::not_run::report("conformance", reason);
 }
 
 impl Scratch {
@@ -87,8 +87,11 @@ impl Host {
     /// path is too long for a socket's address.
     pub(crate) fn new(kind: StoreKind) -> Self {
         let scratch = Scratch::new();
-        let closed = scratch.0.join("closed-and-long-".repeat(7));
-        DirBuilder::new().mode(0o700).create(&closed).unwrap();
+        let root_only_folder = scratch.0.join("closed-and-long-".repeat(7));
+        DirBuilder::new()
+            .mode(0o700)
+            .create(&root_only_folder)
+            .unwrap();
         fs::create_dir(scratch.0.join("bin")).unwrap();
         let mut namespace_holder = Command::new("setpriv");
         namespace_holder.args(["--pdeathsig", "KILL"]);
@@ -106,7 +109,7 @@ impl Host {
             .unwrap();
         let name = format!("/proc/{}/comm", namespace_holder.id());
         let mut host = Self {
-            client: Client::beside(&closed.join("data")),
+            client: Client::beside(&root_only_folder.join("data")),
             kind,
             service: None,
             namespace_holder,
@@ -252,12 +255,13 @@ impl Host {
         self.execute(request).unwrap()
     }
 
-    /// Asserts that the request fails with this code, and with a message that contains `words`.
+    /// Asserts that the request fails with this code, and with a message that contains
+    /// `expected_text`.
     #[track_caller]
-    pub(crate) fn refuses(&self, request: EngineRequest, code: ProblemCode, words: &str) {
+    pub(crate) fn refuses(&self, request: EngineRequest, code: ProblemCode, expected_text: &str) {
         let problem = self.execute(request.clone()).unwrap_err();
         assert!(
-            problem.code == code && problem.detail.contains(words),
+            problem.code == code && problem.detail.contains(expected_text),
             "{request:?}: {problem:?}"
         );
     }

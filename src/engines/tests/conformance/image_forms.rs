@@ -39,7 +39,7 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
     let incus = fs::File::open(host.path("incus.tar")).unwrap();
     fs::write(host.path("zstd"), zstd::encode_all(incus, 1).unwrap()).unwrap();
     host.prepare("chmod a+r zstd");
-    let facts = format!(
+    let describe_script = format!(
         "cmp holes {}; du -m holes; stat -c %h twin; echo $(($(stat -c %u twin) % 65536)); head -1 etc/shadow
         readlink etc/systemd/system/sys-kernel-debug.mount; find .. -maxdepth 1 -name scratch",
         host.path("root/holes")
@@ -47,7 +47,7 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
     for (number, form) in (1..).zip(["root", "gzip", "xz", "plain:1", "zstd", "incus-export"]) {
         host.ok(host.make_from(number, form));
         let expected = "1\tholes\n2\n70\nroot:*:1::::::\n/dev/null\n";
-        assert_eq!(host.in_volume(number, &facts), expected, "{form}");
+        assert_eq!(host.in_volume(number, &describe_script), expected, "{form}");
     }
     host.refuses(
         host.make_from(9, "gzip:1"),
@@ -91,13 +91,13 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
         cp ../own.tar ../dump.tar; tar -rf ../dump.tar etc/vzdump/pct.conf
         tar -Pcf ../bad.tar --transform='s,^journal,../out,;s,^big,first/below,' journal first big"#,
     );
-    let facts = "stat -c '%a %u %g' home/ana/tool | awk '{ print $1, $2 % 65536, $3 % 65536 }'
+    let describe_script = "stat -c '%a %u %g' home/ana/tool | awk '{ print $1, $2 % 65536, $3 % 65536 }'
         getfacl -nc journal | awk -F: '$2 != X { print $1, $2 % 65536 }'; cat var/lib/palisade/set-aside/changes.txt";
-    let seen = |number, archive| {
+    let import_and_describe = |number, archive| {
         host.ok(host.make_from(number, archive));
-        host.in_volume(number, facts)
+        host.in_volume(number, describe_script)
     };
-    let from_own_tar = seen(1, "own.tar");
+    let from_own_tar = import_and_describe(1, "own.tar");
     assert!(
         from_own_tar.starts_with("755 65534 7\nuser 1001\n/"),
         "{from_own_tar}"
@@ -116,7 +116,7 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
             "{line} is not in {from_own_tar}"
         );
     }
-    let dumped = seen(2, "dump.tar");
+    let dumped = import_and_describe(2, "dump.tar");
     assert!(dumped.starts_with("755 65534 7\ngroup 4\n/"), "{dumped}");
     assert!(
         dumped.contains("'user:anna:r--', whose name is one of the Proxmox host"),
@@ -172,16 +172,22 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
         .and_then(|()| encoder.write_all(&tar))
         .unwrap();
     let zstd = encoder.finish().unwrap();
-    let flipped =
-        |bytes: &[u8], at: usize| [&bytes[..at], &[!bytes[at]], &bytes[at + 1..]].concat();
+    let flipped = |bytes: &[u8], offset: usize| {
+        [&bytes[..offset], &[!bytes[offset]], &bytes[offset + 1..]].concat()
+    };
     // The folder sbin and its one file take the first three blocks.
-    let border = 3 * 512;
+    let entry_boundary = 3 * 512;
     let cases = [
-        (tar[..border].to_vec(), "cut short"),
-        (tar[..border + 5_000].to_vec(), "cut short"),
-        (flipped(&tar, border), "wrong checksum"),
+        (tar[..entry_boundary].to_vec(), "cut short"),
+        (tar[..entry_boundary + 5_000].to_vec(), "cut short"),
+        (flipped(&tar, entry_boundary), "wrong checksum"),
         (
-            [&tar[..border], &[0; 4_096], &tar[border + 4_096..]].concat(),
+            [
+                &tar[..entry_boundary],
+                &[0; 4_096],
+                &tar[entry_boundary + 4_096..],
+            ]
+            .concat(),
             "more data follows",
         ),
         (gzip[..gzip.len() - 1].to_vec(), "cut short"),
@@ -197,9 +203,9 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
         ([&[0; 0x8001][..], b"CD001"].concat(), "an ISO image"),
     ];
     host.prepare(": >bad");
-    for (bytes, words) in cases {
+    for (bytes, expected) in cases {
         fs::write(host.path("bad"), bytes).unwrap();
-        host.refuses(host.make_from(1, "bad"), ProblemCode::Invalid, words);
+        host.refuses(host.make_from(1, "bad"), ProblemCode::Invalid, expected);
     }
     assert_eq!(host.in_pool("drafts volumes points incoming"), [""; 0]);
     assert_eq!(
@@ -289,7 +295,7 @@ fn tagged_digest(layout: &Path, tag: &str) -> Option<String> {
     let index: Value =
         serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
     let has_tag =
-        |listed: &&Value| listed["annotations"]["org.opencontainers.image.ref.name"] == tag;
+        |descriptor: &&Value| descriptor["annotations"]["org.opencontainers.image.ref.name"] == tag;
     Some(
         index["manifests"].as_array()?.iter().find(has_tag)?["digest"]
             .as_str()?
@@ -306,8 +312,9 @@ fn write_new_docker_form(host: &Host) {
     let manifest: Value = serde_json::from_slice(&manifest).unwrap();
     let [config, layer] = [&manifest["config"], &manifest["layers"][0]]
         .map(|blob| path(blob["digest"].as_str().unwrap()));
-    let listed = json!([{"Config": config, "RepoTags": ["pbx:latest"], "Layers": [layer]}]);
-    fs::write(host.path("manifest.json"), listed.to_string()).unwrap();
+    let docker_manifest =
+        json!([{"Config": config, "RepoTags": ["pbx:latest"], "Layers": [layer]}]);
+    fs::write(host.path("manifest.json"), docker_manifest.to_string()).unwrap();
     host.prepare("tar -cf new.tar manifest.json -C oci .");
 }
 

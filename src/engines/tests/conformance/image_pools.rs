@@ -162,9 +162,9 @@ fn an_import_that_is_damaged_cut_or_killed_leaves_nothing() {
             "not one line of NAME=value",
         ),
     ];
-    for (bytes, words) in cases {
+    for (bytes, expected) in cases {
         host.session(import(201), &bytes)
-            .assert_failed(ProblemCode::Invalid, words);
+            .assert_failed(ProblemCode::Invalid, expected);
     }
     let begin = |host: &Host| {
         let session = host.open(import(201)).unwrap();
@@ -191,14 +191,14 @@ fn a_path_is_unpacked_again_only_after_a_change_and_old_entries_are_evicted() {
     host.prepare(SMALL_ROOT);
     host.ok(host.make_from(1, "root"));
     host.in_volume(1, "echo changed >sbin/init");
-    let first = host.in_pool("points");
+    let first_points = host.in_pool("points");
     host.ok(host.make_from(2, "root"));
     assert_eq!(
         (
             host.in_pool("points"),
             host.in_volume(2, "cat sbin/init").as_str()
         ),
-        (first.clone(), "init\n")
+        (first_points.clone(), "init\n")
     );
     for number in 3..=10 {
         // Neither the size nor the time of the file shows the change.
@@ -213,7 +213,7 @@ fn a_path_is_unpacked_again_only_after_a_change_and_old_entries_are_evicted() {
     }
     let points = host.in_pool("points");
     assert!(
-        points.len() == 8 && !points.contains(&first[0]),
+        points.len() == 8 && !points.contains(&first_points[0]),
         "{points:?}"
     );
     host.beside_service("touch -d '15 days ago' $(ls -d cache/unpacked/main/* | tail -n 7)");

@@ -37,20 +37,28 @@ fn a_server_from_an_oci_image_needs_a_new_root_password() {
         .file("etc/passwd", "root::0:0::/root:/bin/sh\n")
         .file("etc/shadow", shadow);
     let contents = image(&sleeper().and(users.plain()).write(&host.scratch.0));
-    let with = |password| make(epoch_token(1), contents.clone(), password);
-    host.refuses(with(None), ProblemCode::Invalid, "needs a root password");
+    let make_with_password = |password| make(epoch_token(1), contents.clone(), password);
     host.refuses(
-        with(Some("changeme")),
+        make_with_password(None),
+        ProblemCode::Invalid,
+        "needs a root password",
+    );
+    host.refuses(
+        make_with_password(Some("changeme")),
         ProblemCode::Invalid,
         "the image's own",
     );
-    host.refuses(with(Some("")), ProblemCode::Invalid, "1 to 256 bytes");
     host.refuses(
-        with(Some("a\nb")),
+        make_with_password(Some("")),
+        ProblemCode::Invalid,
+        "1 to 256 bytes",
+    );
+    host.refuses(
+        make_with_password(Some("a\nb")),
         ProblemCode::Invalid,
         "no control characters",
     );
-    host.ok(with(Some("it's $ecret: ä")));
+    host.ok(make_with_password(Some("it's $ecret: ä")));
     host.start(1);
     let shadow = host.read(1, "etc/shadow");
     let (stored, rest) = shadow
@@ -186,27 +194,33 @@ fn no_path_and_no_link_of_an_image_leads_out_of_it() {
 fn a_bad_image_is_refused_with_the_reason() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let refuses = |layout: Layout, words| {
+    let refuses = |layout: Layout, expected| {
         host.refuses(
             make_image(1, &layout.write(&host.scratch.0)),
             ProblemCode::Invalid,
-            words,
+            expected,
         );
     };
-    let with = |key: &str, value| Layout::new(json!({"Cmd": ["true"], key: value}));
+    let layout_with = |key: &str, value| Layout::new(json!({"Cmd": ["true"], key: value}));
     refuses(Layout::new(json!({})), "no usable command");
     refuses(
-        with("Env", json!(["A=1\nlxc.idmap ="])),
+        layout_with("Env", json!(["A=1\nlxc.idmap ="])),
         "not one line of NAME=value",
     );
-    refuses(with("Env", json!(["HOME"])), "not one line of NAME=value");
-    refuses(with("WorkingDir", json!("/a\nb")), "not a path");
     refuses(
-        with("StopSignal", json!("SIGNONE")),
+        layout_with("Env", json!(["HOME"])),
+        "not one line of NAME=value",
+    );
+    refuses(layout_with("WorkingDir", json!("/a\nb")), "not a path");
+    refuses(
+        layout_with("StopSignal", json!("SIGNONE")),
         "'SIGNONE' is not a signal",
     );
-    refuses(with("StopSignal", json!("99")), "'99' is not a signal");
-    refuses(with("User", json!("ghost")), "no such user");
+    refuses(
+        layout_with("StopSignal", json!("99")),
+        "'99' is not a signal",
+    );
+    refuses(layout_with("User", json!("ghost")), "no such user");
     refuses(
         Layout {
             architecture: "mips",
@@ -263,7 +277,7 @@ fn a_bad_image_is_refused_with_the_reason() {
 
     host.ok(make_image(
         1,
-        &with("Cmd", json!(["/absent"])).write(&host.scratch.0),
+        &layout_with("Cmd", json!(["/absent"])).write(&host.scratch.0),
     ));
     host.refuses(
         EngineRequest::Start(epoch_token(1), host.definition(1)),
@@ -278,19 +292,23 @@ fn a_volume_from_another_host_is_checked_before_it_runs() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     let volume = host.volume(1);
-    let refuses = |words| {
+    let refuses = |expected| {
         host.refuses(
             EngineRequest::Start(epoch_token(1), host.definition(1)),
             ProblemCode::Invalid,
-            words,
+            expected,
         )
     };
     let launch = volume.join("launch.json");
     let rootfs = volume.join("rootfs");
-    let good = fs::read_to_string(&launch).unwrap();
-    fs::write(&launch, good.replace("[]", r#"["A=1\nlxc.idmap ="]"#)).unwrap();
+    let valid_launch = fs::read_to_string(&launch).unwrap();
+    fs::write(
+        &launch,
+        valid_launch.replace("[]", r#"["A=1\nlxc.idmap ="]"#),
+    )
+    .unwrap();
     refuses("not one line");
-    fs::write(volume.join("other"), &good)
+    fs::write(volume.join("other"), &valid_launch)
         .and_then(|()| fs::remove_file(&launch))
         .unwrap();
     symlink("other", &launch).unwrap();

@@ -288,15 +288,15 @@ fn an_open_server_notes_its_visitors(stranger: Visitor<'_>) {
         .send_to(b"\x00\x03\x00\x01file", peer.local_addr().unwrap())
         .unwrap();
     assert!(stranger.connect(23).is_none());
-    let mut noted = visits(host).unwrap().visits;
-    noted.retain(|visit| visit.from == stranger.address);
-    let noted = Vec::from_iter(
-        noted
+    let mut recorded = visits(host).unwrap().visits;
+    recorded.retain(|visit| visit.from == stranger.address);
+    let recorded = Vec::from_iter(
+        recorded
             .iter()
             .map(|visit| (visit.port, visit.is_udp, visit.is_refused)),
     );
     assert_eq!(
-        noted,
+        recorded,
         [(69, true, false), (161, true, false), (3_306, false, false)]
     );
 }
@@ -343,7 +343,7 @@ fn closing_cuts_nothing_that_is_under_way(host: &Host) {
 
 fn only_the_named_reach_a_port(host: &Host, network: &str) {
     let [office, phone, stranger] =
-        [OFFICE, PHONE, STRANGER].map(|last| Visitor::new(host, network, last));
+        [OFFICE, PHONE, STRANGER].map(|number| Visitor::new(host, network, number));
     office.reaches_tcp(22);
     office.reaches_udp(161, &[b'a'; 2_000]);
     assert!(
@@ -464,10 +464,10 @@ fn rules_that_fail_are_reported_and_cut_no_call(host: &Host) {
         wait_until("the gauge follows", || gauge() == Some(lacks));
     };
     wait_for_gauge(false);
-    let listed = host.run("nft list ruleset netdev");
-    let word = |test: fn(&&str) -> bool| listed.split_whitespace().find(test).unwrap();
-    let table = word(|word| word.starts_with("palisade_ports_"));
-    let set = word(|word| word.ends_with("_pace"));
+    let ruleset = host.run("nft list ruleset netdev");
+    let find_word = |test: fn(&&str) -> bool| ruleset.split_whitespace().find(test).unwrap();
+    let table = find_word(|find_word| find_word.starts_with("palisade_ports_"));
+    let set = find_word(|find_word| find_word.ends_with("_pace"));
     // The kernel refuses the inbound rules, since one of their sets has another type.
     let clash = format!("table netdev {table} {{ set {set} {{ type mark; }}; }}");
     output_of(

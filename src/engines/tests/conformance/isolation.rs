@@ -30,16 +30,16 @@ fn definition(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
     serde_json::from_str(if number == 1 { &text } else { &moved }).unwrap()
 }
 
-fn at<T: Send>(host: &Host, place: u8, work: impl FnOnce() -> T + Send) -> T {
-    if place == HOST {
+fn at<T: Send>(host: &Host, machine: u8, work: impl FnOnce() -> T + Send) -> T {
+    if machine == HOST {
         host.as_user(work)
     } else {
-        in_guest(host, place, work)
+        in_guest(host, machine, work)
     }
 }
 
-fn socket(host: &Host, place: u8, port: u16) -> UdpSocket {
-    let socket = at(host, place, || UdpSocket::bind(("::", port)).unwrap());
+fn socket(host: &Host, machine: u8, port: u16) -> UdpSocket {
+    let socket = at(host, machine, || UdpSocket::bind(("::", port)).unwrap());
     socket.set_read_timeout(Some(ATTEMPT)).unwrap();
     socket
 }
@@ -127,13 +127,13 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     the_ports_of_the_host_are_closed(&host);
     a_closed_network_is_only_answered(&host);
     let closed = |text: &str| Filtered::ClosedNetwork(text.parse().unwrap());
-    let met = [
+    let caught = [
         Filtered::PeerPort(PEERS),
         Filtered::ConsolePort(CONSOLE),
         closed("10.8.0.2"),
         closed("fd08::2"),
     ];
-    assert_eq!(filtered_under(&host, &isolation, 1), met);
+    assert_eq!(filtered_under(&host, &isolation, 1), caught);
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::Off));
     is_closed(&host, (1, HOST), address("10.9.0.254", CONSOLE));
@@ -142,7 +142,7 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     is_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
     is_open(&host, (1, 2), address("10.8.0.2", 5_060));
     is_closed(&host, (1, HOST), address("10.9.0.254", PEERS));
-    assert_eq!(filtered_under(&host, &isolation, 1), met);
+    assert_eq!(filtered_under(&host, &isolation, 1), caught);
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::On));
     let networks = Some(vec!["10.8.0.0/24".parse().unwrap()]);
@@ -156,7 +156,7 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
         .private_networks
         .extend((1..9).map(|n| format!("100.{n}.0.0/24").parse::<ipnet::IpNet>().unwrap()));
     opened.peer_ports.extend(7_101..7_110);
-    assert_eq!(filtered_under(&host, &opened, 1), [met[0], met[3]]);
+    assert_eq!(filtered_under(&host, &opened, 1), [caught[0], caught[3]]);
     is_open(&host, (1, 2), address("10.8.0.2", 5_061));
     is_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
     is_closed(&host, (1, 2), address("fd08::2", 5_061));
@@ -166,15 +166,15 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
 fn the_ports_of_the_host_are_closed(host: &Host) {
     host.run("ip address add fe80::7/64 dev br9 nodad");
     let nic = host.shell(1, "cat /sys/class/net/eth0/ifindex");
-    for candidate in [
+    for host_address in [
         "10.9.0.254",
         "192.0.2.7",
         "fd09::fe",
         &format!("fe80::7%{}", nic.trim()),
     ] {
-        is_open(host, (1, HOST), address(candidate, 5_060));
-        is_closed(host, (1, HOST), address(candidate, PEERS));
-        is_closed(host, (1, HOST), address(candidate, CONSOLE));
+        is_open(host, (1, HOST), address(host_address, 5_060));
+        is_closed(host, (1, HOST), address(host_address, PEERS));
+        is_closed(host, (1, HOST), address(host_address, CONSOLE));
     }
     is_open(host, (2, HOST), address("10.8.0.254", CONSOLE));
     is_closed(host, (2, HOST), address("10.8.0.254", PEERS));
@@ -185,15 +185,15 @@ fn a_closed_network_is_only_answered(host: &Host) {
         is_closed(host, (1, 2), address(caller, 5_060));
         // A guest's own port may have the number of one of the hosts'.
         is_open(host, (2, 1), address(customer, PEERS));
-        let asks = socket(host, 2, 6_000);
-        let answers = socket(host, 1, 5_060);
+        let caller_socket = socket(host, 2, 6_000);
+        let customer_socket = socket(host, 1, 5_060);
         wait_until("a question comes", || {
-            carries(&asks, &answers, address(customer, 5_060))
+            carries(&caller_socket, &customer_socket, address(customer, 5_060))
         });
         wait_until("its answer comes", || {
-            carries(&answers, &asks, address(caller, 6_000))
+            carries(&customer_socket, &caller_socket, address(caller, 6_000))
         });
-        drop((asks, answers));
+        drop((caller_socket, customer_socket));
 
         let listener = at(host, 1, || {
             TcpListener::bind(address(customer, 22)).unwrap()

@@ -34,16 +34,16 @@ fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
     require_root!();
     let host = with_machines([1, 2]);
     assert_eq!([1, 2].map(|number| host.start(number)), [1, 2].map(running));
-    let [qemu_pid, other] = [1, 2].map(|number| host.process(number, "qemu.pid"));
-    assert_ne!(user_of(&qemu_pid), user_of(&other));
-    assert!(signals(&qemu_pid, &qemu_pid) && !signals(&qemu_pid, &other));
+    let [qemu_pid, neighbour_pid] = [1, 2].map(|number| host.process(number, "qemu.pid"));
+    assert_ne!(user_of(&qemu_pid), user_of(&neighbour_pid));
+    assert!(signals(&qemu_pid, &qemu_pid) && !signals(&qemu_pid, &neighbour_pid));
 
     // Everybody may read this disk, so only the root folder keeps QEMU from it.
     let open_disk = empty_disk(&host.scratch.0, "open.qcow2", &[]);
-    let through_proc = format!("/proc/{other}/root{}", open_disk.display());
+    let through_proc = format!("/proc/{neighbour_pid}/root{}", open_disk.display());
     for disk in [&disk_of(&host, 2), &open_disk, Path::new(&through_proc)] {
-        let said = opens(&host, 1, disk);
-        assert!(said.contains("No such file"), "{said}");
+        let answer = opens(&host, 1, disk);
+        assert!(answer.contains("No such file"), "{answer}");
     }
     assert_eq!(
         fs::read_dir(format!("/proc/{qemu_pid}/root/"))
@@ -84,16 +84,16 @@ fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
 fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
     require_root!();
     let mut host = with_machines([1]);
-    let earlier = host.scratch.0.join("bin/qemu-system-x86_64");
-    fs::write(&earlier, AS_IN_0_2_0.replace("USER", SHARED_USER)).unwrap();
-    fs::set_permissions(&earlier, fs::Permissions::from_mode(0o755)).unwrap();
+    let wrapper_script = host.scratch.0.join("bin/qemu-system-x86_64");
+    fs::write(&wrapper_script, AS_IN_0_2_0.replace("USER", SHARED_USER)).unwrap();
+    fs::set_permissions(&wrapper_script, fs::Permissions::from_mode(0o755)).unwrap();
     fs::write(
         host.volume(1).join("identity.json"),
         r#"{"cpu_model": "host"}"#,
     )
     .unwrap();
     host.start(1);
-    fs::remove_file(earlier)
+    fs::remove_file(wrapper_script)
         .and_then(|()| fs::remove_file(host.folder(1).join("user.json")))
         .unwrap();
     let qemu = host.process(1, "qemu.pid");

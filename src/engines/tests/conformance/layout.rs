@@ -99,9 +99,9 @@ impl Layout {
         self
     }
 
-    /// Writes the layout into a new folder below `below`.
-    pub(crate) fn write(&self, below: &Path) -> PathBuf {
-        let folder = below.join(format!("image-{}", fs::read_dir(below).unwrap().count()));
+    /// Writes the layout into a new folder below `parent`.
+    pub(crate) fn write(&self, parent: &Path) -> PathBuf {
+        let folder = parent.join(format!("image-{}", fs::read_dir(parent).unwrap().count()));
         fs::create_dir_all(folder.join("blobs/sha256")).unwrap();
         let blob = |bytes: &[u8]| {
             fs::write(blob_path(&folder, bytes), bytes).unwrap();

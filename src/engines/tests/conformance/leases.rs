@@ -127,7 +127,8 @@ fn passes(host: &Host, broadcast: &str) -> [bool; 2] {
         socket
             .set_read_timeout(Some(Duration::from_millis(100)))
             .unwrap();
-        let _dropped = socket.send_to(b"?", (broadcast, port));
+        // Sending fails if the port drops the frame.
+        let _ = socket.send_to(b"?", (broadcast, port));
     }
     [outside, inside].map(|socket| socket.recv(&mut [0]).is_ok())
 }
@@ -147,10 +148,10 @@ fn port(host: &Host) -> String {
 }
 
 fn classifiers(host: &Host) -> usize {
-    let shown = |side: &str| host.run(&format!("tc filter show dev {} {side}", port(host)));
+    let filters_on = |side: &str| host.run(&format!("tc filter show dev {} {side}", port(host)));
     ["ingress", "egress"]
         .into_iter()
-        .filter(|side| shown(side).contains("palisade_lease"))
+        .filter(|side| filters_on(side).contains("palisade_lease"))
         .count()
 }
 
@@ -321,8 +322,8 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
             "0 to 600",
         ),
     ];
-    for (grant, code, words) in refused {
-        host.refuses(EngineRequest::LeaseFrom(grant), code, words);
+    for (grant, code, expected) in refused {
+        host.refuses(EngineRequest::LeaseFrom(grant), code, expected);
     }
     is_unplugged(&host);
 
@@ -368,7 +369,7 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
 fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     require_root!();
     let mut host = host_with(&[1, 2]);
-    let first = host
+    let first_folder = host
         .client
         .directory()
         .join(format!("servers/{}", server(1)));
@@ -377,9 +378,9 @@ fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     host.kill_service();
     // The first server has a script that knows no leases, and the qdisc of an earlier version's
     // health checks.
-    let script = fs::read_to_string(first.join("port-up")).unwrap();
+    let script = fs::read_to_string(first_folder.join("port-up")).unwrap();
     fs::write(
-        first.join("port-up"),
+        first_folder.join("port-up"),
         script.split_once("[ -e lease ]").unwrap().0,
     )
     .unwrap();
@@ -553,7 +554,7 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
         watch(&host, Some(epoch))
             .watch_statuses
             .iter()
-            .any(|message| message.is_fenced)
+            .any(|status| status.is_fenced)
     };
     wait_until("the claims of a cancelled takeover are over", || {
         is_fenced(0)

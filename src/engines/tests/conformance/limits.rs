@@ -101,7 +101,7 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     host.start(1);
     let counts_swap =
         !cgroup_files(&host, "memory.swap.max memory.memsw.limit_in_bytes").is_empty();
-    let usual = Seen {
+    let defaults = Seen {
         processes: "4096".into(),
         memory_mib: 64,
         swap_mib: counts_swap.then_some(32),
@@ -113,17 +113,17 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
         swap_mib: counts_swap.then_some(8),
         throttles: 2,
     };
-    assert_eq!(seen(&host), usual);
+    assert_eq!(seen(&host), defaults);
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
         limited(&host, 128),
     ));
     assert_eq!(seen(&host), changed);
 
-    let said = String::from_utf8(host.session(script(1, LIFT), b"").data).unwrap();
+    let output = String::from_utf8(host.session(script(1, LIFT), b"").data).unwrap();
     assert!(
-        said.starts_with("40\n") && !said.contains("escaped"),
-        "{said}"
+        output.starts_with("40\n") && !output.contains("escaped"),
+        "{output}"
     );
     assert_eq!(seen(&host), changed);
     let weight = cgroup_files(&host, "cpu.shares cpu.weight");
@@ -151,7 +151,7 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
         epoch_token(1),
         host.definition(1),
     ));
-    assert_eq!(seen(&host), usual);
+    assert_eq!(seen(&host), defaults);
 
     host.stop(1, 0);
     host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 128)));
@@ -229,9 +229,13 @@ fn memory_below_the_use_waits_for_the_next_start() {
         epoch_token(1),
         limited(&host, 24),
     ));
-    let now = seen(&host);
+    let current = seen(&host);
     assert_eq!(
-        (now.memory_mib, now.processes.as_str(), host.running()),
+        (
+            current.memory_mib,
+            current.processes.as_str(),
+            host.running()
+        ),
         (64, "40", vec![running(1)])
     );
     host.stop(1, 0);
@@ -270,14 +274,14 @@ fn a_machine_is_throttled_from_its_start_and_while_it_runs() {
         image(&empty_disk(&host.scratch.0, "disk", &[])),
         None,
     ));
-    let at = |megabytes| RunConfig {
+    let with_io_limit = |megabytes| RunConfig {
         options: vec![ServerOption::Io(megabytes)],
         ..host.definition(1)
     };
-    host.ok(EngineRequest::Start(epoch_token(1), at(5)));
+    host.ok(EngineRequest::Start(epoch_token(1), with_io_limit(5)));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     assert_eq!(throttles(&host), [5_000_000; 2]);
-    host.ok(EngineRequest::Reconfigure(epoch_token(1), at(7)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), with_io_limit(7)));
     assert_eq!(throttles(&host), [7_000_000; 2]);
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),

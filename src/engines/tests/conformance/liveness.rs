@@ -121,7 +121,8 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.stop(1, 60);
     assert_eq!(liveness(&host, 1), None);
     host.make_script(2, "echo no licence; exit 7", "SIGTERM");
-    let _may_fail = host.execute(EngineRequest::Start(epoch_token(2), host.definition(2)));
+    // The start fails if the container ends before the service has found it.
+    let _ = host.execute(EngineRequest::Start(epoch_token(2), host.definition(2)));
     let ended = liveness_once(&host, 2, |server| server.run_millis.is_none());
     assert_eq!(
         (causes(&ended), ended.last_output),
@@ -142,9 +143,9 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     host.start_engine_service(&[]);
     assert!(before <= liveness(&host, 1).unwrap().run_millis);
 
-    let first = host.init(1);
+    let first_init = host.init(1);
     tell(&host, "busybox reboot -f -n");
-    wait_until("it has rebooted", || host.init(1) != first);
+    wait_until("it has rebooted", || host.init(1) != first_init);
     let rebooted = liveness_once(&host, 1, |server| server.run_millis.is_some());
     assert!(
         rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&host.init(1))
@@ -185,7 +186,7 @@ fn await_fault(host: &Host, pool: &str, fault: Option<PoolFault>) {
         all_liveness(host)
             .pools
             .iter()
-            .any(|found| (found.pool.as_str(), found.fault) == (pool, fault))
+            .any(|pool_state| (pool_state.pool.as_str(), pool_state.fault) == (pool, fault))
     });
 }
 

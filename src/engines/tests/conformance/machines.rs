@@ -300,11 +300,11 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let folder = &host.scratch.0;
-    let refuses = |path: &Path, words| {
+    let refuses = |path: &Path, expected| {
         host.refuses(
             make(epoch_token(1), image(path), None),
             ProblemCode::Invalid,
-            words,
+            expected,
         )
     };
     let plain = empty_disk(folder, "plain", &[]);

@@ -93,9 +93,9 @@ impl Pair {
         serde_json::from_slice(&json).unwrap()
     }
 
-    /// Carries the frames of a move. `strike` is called before the first frame that begins with
+    /// Carries the frames of a move. `disrupt` is called before the first frame that begins with
     /// `step` is handed on, and returns whether the connection goes on.
-    fn relay(&self, step: &[u8], strike: impl FnOnce() -> bool + Send) {
+    fn relay(&self, step: &[u8], disrupt: impl FnOnce() -> bool + Send) {
         let epoch_token = epoch_token_in(1, self.epoch);
         let definition = self.hosts[1].definition(1).into();
         let source = self.hosts[0]
@@ -109,15 +109,15 @@ impl Pair {
                 definition,
             )))
             .unwrap();
-        let strike = Mutex::new(Some(strike));
+        let disrupt = Mutex::new(Some(disrupt));
         let forward = |from: &Session, to: &Session| {
             while let Some(Frame::Data(bytes)) = next_frame(from) {
                 if bytes.starts_with(step)
-                    && strike
+                    && disrupt
                         .lock()
                         .unwrap()
                         .take()
-                        .is_some_and(|strike| !strike())
+                        .is_some_and(|disrupt| !disrupt())
                 {
                     drop(from.0.shutdown(Shutdown::Both));
                     break;
@@ -131,7 +131,7 @@ impl Pair {
             forward(&target, &source);
         });
         assert!(
-            strike.into_inner().unwrap().is_none(),
+            disrupt.into_inner().unwrap().is_none(),
             "the move has not come to {}",
             step.escape_ascii()
         );
@@ -189,13 +189,13 @@ impl Pair {
             Disruption::Cut | Disruption::TargetQemu => {}
         }
         // Before it has sent `Go`, the source needs neither the target nor the log to go on.
-        let may_be_said = step == STEPS[6]
+        let may_have_sent_go = step == STEPS[6]
             || (step == STEPS[5]
                 && matches!(
                     disruption,
                     Disruption::TargetService | Disruption::TargetQemu
                 ));
-        if !may_be_said {
+        if !may_have_sent_go {
             counts_on(&self.hosts[0]);
         }
         let has_arrived = self.conclude();
@@ -252,12 +252,12 @@ fn what_does_not_fit_is_refused(pair: &Pair) {
         EngineRequest::Migration(MigrationRequest::Check(POOL.to_owned(), hardware.into()))
     };
     target.ok(check(good.clone()));
-    let odd = RunConfig {
+    let invalid_definition = RunConfig {
         name: "a b".to_owned(),
         options: vec![ServerOption::Uefi(true)],
         ..good.definition.clone()
     };
-    for (hardware, words) in [
+    for (hardware, expected) in [
         (
             Hardware {
                 version: (99, 1),
@@ -302,13 +302,13 @@ fn what_does_not_fit_is_refused(pair: &Pair) {
         ),
         (
             Hardware {
-                definition: odd,
+                definition: invalid_definition,
                 ..good.clone()
             },
             "not a host name",
         ),
     ] {
-        target.refuses(check(hardware), ProblemCode::Invalid, words);
+        target.refuses(check(hardware), ProblemCode::Invalid, expected);
     }
     target.refuses(
         check(Hardware {

@@ -129,7 +129,7 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
         "(while [ -e /proc/$$ ]; do :; done; reboot -f -n) <&- >&- 2>&- &",
     );
     wait_until("the reboot is noticed", || {
-        host.running().iter().any(|found| found.is_impaired) && host.reaches("10.9.0.1")
+        host.running().iter().any(|server| server.is_impaired) && host.reaches("10.9.0.1")
     });
     host.ok(EngineRequest::Start(
         epoch_token(1),

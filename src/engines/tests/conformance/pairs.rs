@@ -104,11 +104,11 @@ fn live(
     host.kill_service();
     host.start_engine_service(&[]);
     assert_eq!(host.running(), [running(1)]);
-    let first = Contents::Point {
+    let first_snapshot = Contents::Point {
         of: server(1),
         point: point(1),
     };
-    host.ok(make(epoch_token(2), first.clone(), None));
+    host.ok(make(epoch_token(2), first_snapshot.clone(), None));
     host.start(2);
     assert_eq!(host.running(), [running(1), running(2)]);
     assert_eq!(
@@ -121,7 +121,7 @@ fn live(
 
     // A takeover: the old volume must go first, and the snapshot outlives it.
     host.refuses(
-        make(epoch_token_in(1, 2), first.clone(), None),
+        make(epoch_token_in(1, 2), first_snapshot.clone(), None),
         ProblemCode::Invalid,
         "earlier epoch",
     );
@@ -136,13 +136,17 @@ fn live(
                 problem.code == ProblemCode::Missing && problem.detail.contains("has no volume")
             })
     });
-    host.ok(make(epoch_token_in(1, 3), first.clone(), None));
+    host.ok(make(epoch_token_in(1, 3), first_snapshot.clone(), None));
     host.ok(EngineRequest::DropSnapshot {
         server: server(1),
         pool: POOL.to_owned(),
         point: point(1),
     });
-    host.refuses(make(epoch_token(3), first, None), ProblemCode::Missing, "");
+    host.refuses(
+        make(epoch_token(3), first_snapshot, None),
+        ProblemCode::Missing,
+        "",
+    );
     host.ok(EngineRequest::Start(
         epoch_token_in(1, 3),
         host.definition(1),

@@ -202,12 +202,12 @@ fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     host.beside_service("mount --bind /dev/null $(PATH=$PATH:/usr/sbin command -v nft)");
-    let on = in_mode(&host, 1, AddressFilter::On);
+    let with_filter = in_mode(&host, 1, AddressFilter::On);
     let needs_filter = check(&host, |needs| {
-        (needs.definition, needs.point) = (on.clone(), None)
+        (needs.definition, needs.point) = (with_filter.clone(), None)
     });
     for request in [
-        EngineRequest::Start(epoch_token(1), on.clone()),
+        EngineRequest::Start(epoch_token(1), with_filter.clone()),
         needs_filter,
     ] {
         host.refuses(request, ProblemCode::Missing, "apt-get install nftables");
@@ -224,7 +224,7 @@ fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
         filtered(&host, 1),
         [Filtered::Address(FOREIGN.parse().unwrap())]
     );
-    reconfigure(&host, 1, on);
+    reconfigure(&host, 1, with_filter);
     assert!(!host.reaches(FOREIGN));
 }
 
@@ -239,8 +239,10 @@ fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
         definition
     };
     let buckets = |rate: &str| {
-        let all = host.run("ip -brief link show");
-        let devices = all.lines().filter_map(|line| line.split([' ', '@']).next());
+        let links = host.run("ip -brief link show");
+        let devices = links
+            .lines()
+            .filter_map(|line| line.split([' ', '@']).next());
         devices
             .filter(|name| {
                 host.run(&format!("tc class show dev {name}"))
@@ -266,17 +268,17 @@ fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
         (in_guest(&host, 1, bind), "10.9.0.254:4000"),
         (host.as_user(bind), "10.9.0.1:4000"),
     ];
-    let count = |class: &str, words: &str| {
-        let shown = host.run("tc -statistics qdisc show");
-        shown
+    let count = |class: &str, text: &str| {
+        let qdiscs = host.run("tc -statistics qdisc show");
+        qdiscs
             .split("qdisc ")
-            .filter(|queue| queue.contains(&format!("parent {class} ")) && queue.contains(words))
+            .filter(|queue| queue.contains(&format!("parent {class} ")) && queue.contains(text))
             .count()
     };
     wait_until("both queues of downloads overflow", || {
         for (socket, to) in &ends {
             for _ in 0..100 {
-                let _best_effort = socket.send_to(&[0; 1_400], to);
+                let _ = socket.send_to(&[0; 1_400], to);
             }
         }
         count("1:3", "dropped 0,") == 0
@@ -284,7 +286,7 @@ fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
     // A packet of audio arrives although that queue is full.
     for ((from, to), (receiver, _)) in ends.iter().zip(ends.iter().rev()) {
         for _ in 0..100 {
-            let _best_effort = from.send_to(&[0; 1_400], to);
+            let _ = from.send_to(&[0; 1_400], to);
         }
         from.send_to(&[0; 172], to).unwrap();
         receiver
@@ -359,10 +361,10 @@ fn a_port_is_an_untagged_member_of_its_vlan_alone() {
         fs::read_to_string(file).unwrap().trim().to_owned()
     };
     let is_only_in = |vlan: u16, neighbour: u8, stranger: u8| {
-        let shown = host.run(&format!("bridge -json vlan show dev {}", port()));
+        let vlans = host.run(&format!("bridge -json vlan show dev {}", port()));
         let expected = serde_json::json!([{"vlan": vlan, "flags": ["PVID", "Egress Untagged"]}]);
         assert_eq!(
-            serde_json::from_str::<serde_json::Value>(&shown).unwrap()[0]["vlans"],
+            serde_json::from_str::<serde_json::Value>(&vlans).unwrap()[0]["vlans"],
             expected
         );
         wait_until("the VLAN carries packets", || reaches(neighbour));

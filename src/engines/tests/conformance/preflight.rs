@@ -88,19 +88,19 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-    let lacks = |words, edit: &dyn Fn(&mut TargetRequirements)| {
-        host.refuses(check(&host, edit), ProblemCode::Missing, words)
+    let assert_missing = |expected, edit: &dyn Fn(&mut TargetRequirements)| {
+        host.refuses(check(&host, edit), ProblemCode::Missing, expected)
     };
-    lacks("has no pool", &|needs| {
+    assert_missing("has no pool", &|needs| {
         needs.definition.pool = "other".to_owned()
     });
-    lacks("waits for the bridge", &|needs| {
+    assert_missing("waits for the bridge", &|needs| {
         needs.definition.nic.as_mut().unwrap().awaits_bridge = true
     });
-    lacks("has 32 TiB of memory", &|needs| {
+    assert_missing("has 32 TiB of memory", &|needs| {
         needs.definition.memory_bytes = 32 << 40
     });
-    lacks("no recovery point", &|needs| needs.point = Some(point(2)));
+    assert_missing("no recovery point", &|needs| needs.point = Some(point(2)));
     let for_machine = check(&host, |needs| needs.definition.engine = EngineKind::Qemu);
     host.refuses(for_machine, ProblemCode::Invalid, "the other engine");
     // A conflicting volume is reported last, once nothing else is missing.
@@ -176,9 +176,9 @@ fn a_wipe_leaves_a_volume_that_this_service_has_neither_made_nor_started() {
     ));
     for epoch in [1, 2] {
         host.ok(EngineRequest::Wipe(epoch_token_in(1, epoch)));
-        let left = host.beside_service("echo pools/*/mount/palisade/volumes/*");
+        let remaining = host.beside_service("echo pools/*/mount/palisade/volumes/*");
         assert_eq!(
-            left,
+            remaining,
             format!("pools/moved/mount/palisade/volumes/{}\n", server(1))
         );
     }

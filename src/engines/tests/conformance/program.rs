@@ -25,39 +25,39 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
-    let has = |word: &str| arguments.iter().any(|given| given == word);
+    let has_argument = |word: &str| arguments.iter().any(|argument| argument == word);
     let value = |flag: &str| {
         arguments
             .iter()
-            .skip_while(|given| *given != flag)
+            .skip_while(|argument| *argument != flag)
             .nth(1)
             .ok_or(flag.to_owned())
     };
-    if has("registrar") {
+    if has_argument("registrar") {
         let socket = UdpSocket::bind("0.0.0.0:5060")?;
         loop {
             let (_, asker) = socket.recv_from(&mut [0; 8])?;
             // Like a real PBX, this one keeps running if it has no route to the sender.
-            let _may_lack_a_route = socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", asker);
+            let _ = socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", asker);
         }
     }
-    let lifetime = if has("--until-idle") {
+    let lifetime = if has_argument("--until-idle") {
         Lifetime::UntilIdle
     } else {
         Lifetime::Endless
     };
     let directory = Path::new(value("--directory")?);
-    if has("--deadline-of") {
+    if has_argument("--deadline-of") {
         return Ok(engines::set_port_deadline(
             directory,
             value("--deadline-of")?,
             value("--port")?,
         )?);
     }
-    if has("--fence-agent") {
+    if has_argument("--fence-agent") {
         return Ok(engines::run_fence_agent(directory)?);
     }
-    if has("--stop-servers") {
+    if has_argument("--stop-servers") {
         return Ok(engines::stop_servers(directory)?);
     }
     Ok(engines::serve(

@@ -100,10 +100,13 @@ fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineReques
 
 /// The manifests of the backups that are left after the expired ones are removed.
 fn tidied(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
-    let EngineResponse::Backups(left) = host.ok(tidy(to, expired, true)) else {
+    let EngineResponse::Backups(remaining) = host.ok(tidy(to, expired, true)) else {
         panic!("another answer")
     };
-    left.into_iter().map(|backup| backup.manifest).collect()
+    remaining
+        .into_iter()
+        .map(|backup| backup.manifest)
+        .collect()
 }
 
 /// Takes a snapshot of server 1, and returns the request that stores it as this backup.
@@ -335,9 +338,9 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     host.ok(restore(&repository, 2, 2));
     host.start(2);
     assert_eq!(host.shell(2, "cat /srv/twin"), "one\n");
-    let wrong = access(&repository.location, "another one", &[]);
+    let wrong_password = access(&repository.location, "another one", &[]);
     host.refuses(
-        tidy(&wrong, &[2], true),
+        tidy(&wrong_password, &[2], true),
         ProblemCode::Invalid,
         "password does not open",
     );
@@ -350,7 +353,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let _server = serve(&host, &["restic", "--user=ada", "--pass=p@ss/word"]);
-    let with = |password| {
+    let access_with = |password| {
         let variables = [
             ("RESTIC_REST_USERNAME", "ada"),
             ("RESTIC_REST_PASSWORD", password),
@@ -358,7 +361,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
         access("rest:http://127.0.0.1:8000/", PASSWORD, &variables)
     };
     let refusal = host
-        .execute(tidy(&with("not this one"), &[], true))
+        .execute(tidy(&access_with("not this one"), &[], true))
         .unwrap_err()
         .detail;
     assert!(
@@ -376,9 +379,9 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
             .args(["-c", "write -P 7 1M 1M"])
             .arg(disk(1)),
     );
-    host.ok(tidy(&with("p@ss/word"), &[], true));
-    host.ok(upload(&host, &with("p@ss/word"), 1));
-    host.ok(restore(&with("p@ss/word"), 1, 2));
+    host.ok(tidy(&access_with("p@ss/word"), &[], true));
+    host.ok(upload(&host, &access_with("p@ss/word"), 1));
+    host.ok(restore(&access_with("p@ss/word"), 1, 2));
     output_of(
         Command::new("qemu-img")
             .arg("compare")
@@ -406,7 +409,7 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
             &path("client.pub"),
         ],
     );
-    let with = |host_key: &str| {
+    let access_with = |host_key: &str| {
         let key = by_hand(&host, "base64 -w0 client");
         let host_key = fs::read_to_string(path(host_key)).unwrap();
         let variables = [
@@ -417,15 +420,15 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
     };
     // restic cannot make a repository through rclone, whose SFTP sessions end without a status.
     by_hand(&host, "restic -r repository/pbx init");
-    host.ok(tidy(&with("server.pub"), &[], true));
-    host.ok(upload(&host, &with("server.pub"), 1));
+    host.ok(tidy(&access_with("server.pub"), &[], true));
+    host.ok(upload(&host, &access_with("server.pub"), 1));
     assert_eq!(
-        host.session(download(&with("server.pub"), 1, "/srv/twin"), b"")
+        host.session(download(&access_with("server.pub"), 1, "/srv/twin"), b"")
             .text(),
         "one\n"
     );
     host.refuses(
-        tidy(&with("client.pub"), &[], true),
+        tidy(&access_with("client.pub"), &[], true),
         ProblemCode::Invalid,
         "SFTP_HOST_KEY",
     );

@@ -195,7 +195,7 @@ fn a_machine_goes_back_to_a_snapshot_and_takes_no_setup_from_outside() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let contents = image(&machines::empty_disk(&host.scratch.0, "disk.qcow2", &[]));
-    let with = |setup| EngineRequest::MakeVolume {
+    let make_with_setup = |setup| EngineRequest::MakeVolume {
         epoch_token: epoch_token(1),
         pool: POOL.to_owned(),
         contents: contents.clone(),
@@ -204,14 +204,14 @@ fn a_machine_goes_back_to_a_snapshot_and_takes_no_setup_from_outside() {
     };
     let environment = vec!["A=b".to_owned()];
     host.refuses(
-        with(GuestSetup {
+        make_with_setup(GuestSetup {
             environment,
             ..GuestSetup::default()
         }),
         ProblemCode::Invalid,
         "given variables",
     );
-    host.ok(with(GuestSetup {
+    host.ok(make_with_setup(GuestSetup {
         is_clone: true,
         ..GuestSetup::default()
     }));

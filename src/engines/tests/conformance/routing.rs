@@ -77,7 +77,7 @@ fn pass(from: &UdpSocket, to: &str, receiver: &UdpSocket, length: usize) -> Stri
     wait_until(&format!("{length} bytes reach {to}"), || {
         from.send_to(&vec![7; length], to).unwrap();
         source = std::iter::from_fn(|| receiver.recv_from(&mut [0; 4_096]).ok())
-            .find(|got| got.0 == length);
+            .find(|datagram| datagram.0 == length);
         source.is_some()
     });
     source.unwrap().1.to_string()
@@ -173,12 +173,12 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
     one.run("nft flush ruleset");
     assert_eq!(pass(&phone, "198.51.100.1:5070", &pbx, 3), to_phone);
 
-    let of_host = one.as_user(bind("0.0.0.0:5070"));
+    let host_socket = one.as_user(bind("0.0.0.0:5070"));
     assert_eq!(
         route(&one, &forwarding(ONE)).taken_ports,
         [(Protocol::Udp, 5070)]
     );
-    assert_eq!(pass(&phone, "198.51.100.1:5070", &of_host, 4), to_phone);
+    assert_eq!(pass(&phone, "198.51.100.1:5070", &host_socket, 4), to_phone);
     output_of(
         two.command(PROGRAM)
             .args(["engines", "--stop-servers", "--directory"])
@@ -272,7 +272,7 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
     wait_until("the route has the shorter lease", || {
         renew(&host, Duration::from_secs(5), &[1]);
         let address = host.run("ip -4 address show palisade-lease");
-        (1..=5).any(|left| address.contains(&format!("valid_lft {left}sec")))
+        (1..=5).any(|seconds_left| address.contains(&format!("valid_lft {seconds_left}sec")))
     });
     host.kill_service();
     wait_until("the route has ended", || !is_announced(&host));

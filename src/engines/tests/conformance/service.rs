@@ -133,17 +133,19 @@ fn bad_values_are_refused_before_anything_runs() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
-    let refuses = |words, edit: &dyn Fn(&mut RunConfig)| {
+    let refuses = |expected, edit: &dyn Fn(&mut RunConfig)| {
         let mut definition = host.definition(1);
         edit(&mut definition);
         host.refuses(
             EngineRequest::Start(epoch_token(1), definition),
             ProblemCode::Invalid,
-            words,
+            expected,
         );
     };
-    let refuses_nic = |words, edit: &dyn Fn(&mut NicConfig)| {
-        refuses(words, &|given| edit(given.nic.as_mut().unwrap()))
+    let refuses_nic = |expected, edit: &dyn Fn(&mut NicConfig)| {
+        refuses(expected, &|definition| {
+            edit(definition.nic.as_mut().unwrap())
+        })
     };
     for text in [
         "",
@@ -211,7 +213,7 @@ fn epochs_outlive_the_service_and_a_wipe_ends_its_epoch() {
     host.ok(make_template(epoch_token_in(1, 5), "busybox"));
     host.ok(EngineRequest::Wipe(epoch_token_in(2, 5)));
     host.start_engine_service(&[]);
-    for (epoch_token, words) in [
+    for (epoch_token, expected) in [
         (epoch_token_in(1, 4), "(epoch 4 < 5)"),
         (epoch_token_in(2, 5), "was removed"),
     ] {
@@ -224,7 +226,7 @@ fn epochs_outlive_the_service_and_a_wipe_ends_its_epoch() {
             EngineRequest::Snapshot(epoch_token, point(1)),
         ];
         for request in late {
-            host.refuses(request, ProblemCode::Fenced, words);
+            host.refuses(request, ProblemCode::Fenced, expected);
         }
     }
     host.refuses(
@@ -390,9 +392,9 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
             json!({"BackgroundOrder": EngineRequest::Snapshot(epoch_token(1), point(2))})
         )
         .unwrap();
-        let seen = (wait_at_gate(&host), is_frozen(), copy);
+        let observed = (wait_at_gate(&host), is_frozen(), copy);
         is_over.store(true, Ordering::Relaxed);
-        seen
+        observed
     });
     assert!(!was_frozen);
     assert_eq!(rank_of(&program), (10.min(19 - nice_of("self")), true));

@@ -77,15 +77,15 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
     );
 
     let first_run = network_of(&host, 2);
-    let over = |protocol: u8| {
+    let hep_packet_over = |protocol: u8| {
         [
             &b"HEP3\0\x14\0\0\0\x01\0\x07\x02\0\0\0\x02\0\x07"[..],
             &[protocol],
         ]
         .concat()
     };
-    let udp = over(17);
-    let tcp = over(6);
+    let udp = hep_packet_over(17);
+    let tcp = hep_packet_over(6);
     let longest = vec![7; 65_507];
     report(&first_run, &[&udp, &[], &tcp, &longest]);
     assert_eq!(

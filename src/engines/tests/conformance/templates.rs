@@ -111,8 +111,8 @@ fn download(template: &str, archives: &Path) {
 
 /// A host with server 2 from the template, which is not started yet. Root has the key `key`.
 fn host_with(template: &str) -> Host {
-    let usual = format!("{WORKSPACE}/target/tools/templates");
-    let archives = PathBuf::from(std::env::var("PALISADE_TEMPLATES").unwrap_or(usual));
+    let default_folder = format!("{WORKSPACE}/target/tools/templates");
+    let archives = PathBuf::from(std::env::var("PALISADE_TEMPLATES").unwrap_or(default_folder));
     let host = Host::new(StoreKind::Btrfs);
     let cache = host.client.directory().join("cache");
     if !copy_archives(template, &archives, &cache) {
@@ -388,7 +388,7 @@ fn debian_has_the_basics_and_runs_sshd_only_with_a_key() {
 fn a_setup_that_does_not_suit_its_template_is_refused_before_any_download() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    for (template, accounts, words) in [
+    for (template, accounts, expected) in [
         (
             "asterisk",
             Vec::new(),
@@ -407,7 +407,7 @@ fn a_setup_that_does_not_suit_its_template_is_refused_before_any_download() {
         host.refuses(
             make_volume(2, Contents::Template(template.to_owned()), setup),
             ProblemCode::Invalid,
-            words,
+            expected,
         );
     }
 }

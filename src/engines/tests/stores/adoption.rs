@@ -19,11 +19,11 @@ fn new_service() -> Pools {
 }
 
 #[track_caller]
-fn assert_refused(pools: &Pools, path: &str, words: &str) {
+fn assert_refused(pools: &Pools, path: &str, expected: &str) {
     let problem = pools
         .adopt("found", path, &CallContext::default())
         .unwrap_err();
-    assert!(problem.detail.contains(words), "{problem}");
+    assert!(problem.detail.contains(expected), "{problem}");
     assert_eq!(pools.survey(), []);
 }
 

@@ -214,7 +214,7 @@ fn command(number: u16, attributes: &[(u16, &[u8])]) -> Vec<u8> {
         .concat()
     };
     let body: Vec<u8> = attributes.iter().flat_map(attribute).collect();
-    let with = |sum: u32| {
+    let with_checksum = |sum: u32| {
         [
             &(body.len() as u32).to_le_bytes()[..],
             &number.to_le_bytes(),
@@ -223,7 +223,7 @@ fn command(number: u16, attributes: &[(u16, &[u8])]) -> Vec<u8> {
         ]
         .concat()
     };
-    with(!crc32c::crc32c_append(!0, &with(0)))
+    with_checksum(!crc32c::crc32c_append(!0, &with_checksum(0)))
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
                 command(21, &[]),
             ]
             .concat();
-            let cargo = StreamHeader {
+            let header = StreamHeader {
                 server: SERVER,
                 snapshot: Snapshot {
                     point: point(number),
@@ -285,7 +285,7 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
             };
             let result = host
                 .store
-                .receive(&cargo, &mut Whole(&stream), &CallContext::default());
+                .receive(&header, &mut Whole(&stream), &CallContext::default());
             assert_eq!(result.is_err(), refusal.is_some(), "{result:?}");
             assert!(
                 result

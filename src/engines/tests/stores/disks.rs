@@ -38,13 +38,13 @@ impl Drop for Disk {
     }
 }
 
-fn make(kind: StoreKind, place: &str) -> Pools {
+fn make(kind: StoreKind, location: &str) -> Pools {
     let pools = Pools::open(Path::new(SERVICE)).unwrap();
     pools
         .make(
             POOL,
             kind,
-            &PoolSite::Existing(place.to_owned()),
+            &PoolSite::Existing(location.to_owned()),
             &CallContext::default(),
         )
         .unwrap();
@@ -136,14 +136,14 @@ fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
         let new = Disk::new("c");
         let used = Disk::new("d");
         sh(&format!("mkswap {}", used.0));
-        for (old, new, words) in [
+        for (old, new, expected) in [
             ("missing", used.0.as_str(), "holds data (swap)"),
             ("missing", &first.0, "already"),
             ("missing", "/dev/null", "is not a disk"),
             ("/dev/sdx", &new.0, " or missing"),
         ] {
             let refusal = pools.replace_disk(POOL, old, new, &context).unwrap_err();
-            assert!(refusal.detail.contains(words), "{refusal}");
+            assert!(refusal.detail.contains(expected), "{refusal}");
         }
         for _ in 0..2 {
             pools

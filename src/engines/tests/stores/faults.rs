@@ -36,40 +36,40 @@ enum Fault {
     KillTargetAtEnd,
 }
 
-/// Passes bytes on both ways. After this many bytes of the source, or else after its last message,
-/// it calls `strike` with the bytes that follow. It goes on if that returns true.
+/// Passes bytes on both ways. After `fault_offset` bytes of the source, or else after its last
+/// message, it calls `inject_fault` with the bytes that follow. It goes on if that returns true.
 async fn proxy(
     mut source: TcpStream,
     mut target: TcpStream,
-    place: Option<usize>,
-    strike: impl AsyncFnOnce(&mut [u8]) -> bool,
+    fault_offset: Option<usize>,
+    inject_fault: impl AsyncFnOnce(&mut [u8]) -> bool,
 ) {
     let (mut from_source, mut to_source) = source.split();
     let (mut from_target, mut to_target) = target.split();
     let forth = async {
         let mut buffer = vec![0; 64 << 10];
         let mut passed = Vec::<u8>::new();
-        while place.map_or(
+        while fault_offset.map_or(
             !passed[passed.len().saturating_sub(200)..]
                 .windows(7)
                 .any(|bytes| bytes == b"{\"End\":"),
-            |place| passed.len() < place,
+            |fault_offset| passed.len() < fault_offset,
         ) {
-            let most = place
-                .map_or(usize::MAX, |place| place - passed.len())
+            let max_bytes = fault_offset
+                .map_or(usize::MAX, |fault_offset| fault_offset - passed.len())
                 .min(buffer.len());
-            let count @ 1.. = from_source.read(&mut buffer[..most]).await? else {
+            let count @ 1.. = from_source.read(&mut buffer[..max_bytes]).await? else {
                 return Ok(0);
             };
             to_target.write_all(&buffer[..count]).await?;
             passed.extend(&buffer[..count]);
         }
-        let count = if place.is_some() {
+        let count = if fault_offset.is_some() {
             from_source.read(&mut buffer).await?
         } else {
             0
         };
-        if !strike(&mut buffer[..count]).await {
+        if !inject_fault(&mut buffer[..count]).await {
             return Ok(0);
         }
         to_target.write_all(&buffer[..count]).await?;
@@ -84,14 +84,14 @@ async fn proxy(
 async fn through_proxy(
     clients: [engines::Client; 2],
     shipment: &TransferRequest,
-    place: Option<usize>,
-    strike: impl AsyncFnOnce(&mut [u8]) -> bool,
+    fault_offset: Option<usize>,
+    inject_fault: impl AsyncFnOnce(&mut [u8]) -> bool,
 ) -> Result<Transfer, Problem> {
     let (near, from_source) = connection().await;
     let (to_target, far) = connection().await;
     tokio::join!(
         ship(&clients[0], &clients[1], (near, far), shipment),
-        proxy(from_source, to_target, place, strike)
+        proxy(from_source, to_target, fault_offset, inject_fault)
     )
     .0
 }
@@ -102,23 +102,23 @@ async fn attempt(
     b: &mut Host,
     shipment: &TransferRequest,
     fault: Fault,
-    place: usize,
+    fault_offset: usize,
 ) {
     let timeout = Duration::from_secs(if fault == Fault::Stall { 1 } else { 120 });
     let clients = [&a, &b].map(|host| host.client.clone().with_copy_timeout(timeout));
     let is_at_end = matches!(fault, Fault::CutAtEnd | Fault::KillTargetAtEnd);
-    let strike = async |bytes: &mut [u8]| {
+    let inject_fault = async |bytes: &mut [u8]| {
         match fault {
             Fault::Cut | Fault::CutAtEnd => return false,
-            Fault::Flip => bytes[0] ^= 1 << (place % 8),
+            Fault::Flip => bytes[0] ^= 1 << (fault_offset % 8),
             Fault::Stall => pending().await,
             Fault::KillSource => a.kill(),
             Fault::KillTarget | Fault::KillTargetAtEnd => b.kill(),
         }
         true
     };
-    let offset = if is_at_end { None } else { Some(place) };
-    let result = through_proxy(clients, shipment, offset, strike).await;
+    let offset = if is_at_end { None } else { Some(fault_offset) };
+    let result = through_proxy(clients, shipment, offset, inject_fault).await;
     let (expected, killed): (&[_], _) = match fault {
         Fault::Cut | Fault::CutAtEnd => (&[Some(ProblemCode::TargetUnreachable)], None),
         Fault::Flip => (&[Some(ProblemCode::CorruptStream)], None),
@@ -130,7 +130,7 @@ async fn attempt(
     };
     assert!(
         expected.contains(&result.as_ref().err().map(|problem| problem.code)),
-        "{fault:?} at {place}: {result:?}"
+        "{fault:?} at {fault_offset}: {result:?}"
     );
     if let Some(host) = killed {
         host.start(&[]).await;
@@ -167,14 +167,14 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
             let prng = noise(round << 8 | fault as u64, 5);
             // A quarter of the faults hit the first messages.
             let range = if prng[4] < 64 { 1_000 } else { CHANGE_BYTES };
-            let place = u32::from_le_bytes(*prng.first_chunk().unwrap()) as usize % range;
+            let fault_offset = u32::from_le_bytes(*prng.first_chunk().unwrap()) as usize % range;
             let data = a.change(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
             let shipment = shipment(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
-            attempt(&mut a, &mut b, &shipment, fault, place).await;
+            attempt(&mut a, &mut b, &shipment, fault, fault_offset).await;
             let transfer = a
                 .ship(&b, &shipment)
                 .await
-                .unwrap_or_else(|problem| panic!("{fault:?} at {place}: {problem}"));
+                .unwrap_or_else(|problem| panic!("{fault:?} at {fault_offset}: {problem}"));
             resumed += u32::from(transfer.resumed_from > 0);
             committed += u32::from(transfer.base == Some(shipment.point));
             b.assert_holds(attempts as u16, &data);
@@ -206,9 +206,9 @@ async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathB
         folder.join("palisade")
     };
     let spool = home.join(format!("spools/{SERVER}-{}", shipment.point));
-    let strike = async |_: &mut [u8]| {
+    let inject_fault = async |_: &mut [u8]| {
         let mut polls = tokio::time::interval(Duration::from_millis(10));
-        while spool.metadata().map_or(0, |found| found.len()) < MIB as u64 {
+        while spool.metadata().map_or(0, |metadata| metadata.len()) < MIB as u64 {
             polls.tick().await;
         }
         false
@@ -217,7 +217,7 @@ async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathB
         [a.client.clone(), b.client.clone()],
         shipment,
         Some(3 * MIB / 2),
-        strike,
+        inject_fault,
     )
     .await
     .unwrap_err();

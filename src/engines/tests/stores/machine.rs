@@ -60,13 +60,16 @@ fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
         .env(INSIDE, "1")
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(
-        said.contains("ok. 1 passed"),
-        "{said}{}",
+        stdout.contains("ok. 1 passed"),
+        "{stdout}{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    for (_, line) in said.lines().filter_map(|line| line.split_once("figures: ")) {
+    for (_, line) in stdout
+        .lines()
+        .filter_map(|line| line.split_once("figures: "))
+    {
         println!("{name}: {line}");
     }
 }

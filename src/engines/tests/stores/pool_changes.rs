@@ -22,10 +22,10 @@ fn make(folder: &str, kind: StoreKind, site: &PoolSite) -> Pools {
 }
 
 #[track_caller]
-fn assert_stays(pools: &Pools, words: &str) {
+fn assert_stays(pools: &Pools, expected: &str) {
     let problem = pools.remove(POOL).unwrap_err();
     assert!(
-        problem.code == ProblemCode::Invalid && problem.detail.contains(words),
+        problem.code == ProblemCode::Invalid && problem.detail.contains(expected),
         "{problem}"
     );
 }
@@ -33,7 +33,7 @@ fn assert_stays(pools: &Pools, words: &str) {
 #[test]
 fn a_pool_in_a_file_grows_while_it_is_used_and_never_shrinks() {
     isolated_with_zfs(async {
-        for (name, kind, begun) in [
+        for (name, kind, grown_file) in [
             ("a", StoreKind::Btrfs, "pool.img"),
             ("b", StoreKind::Zfs, "pool-2.img"),
         ] {
@@ -47,7 +47,7 @@ fn a_pool_in_a_file_grows_while_it_is_used_and_never_shrinks() {
             let before = free();
             // Imitate a service that is killed after the first step.
             sh(&format!(
-                "truncate -s 400M {}/pools/main/{begun}",
+                "truncate -s 400M {}/pools/main/{grown_file}",
                 folder.display()
             ));
             for bytes in [2 * SIZE, 2 * SIZE, 3 * SIZE] {
@@ -67,13 +67,13 @@ fn a_pool_in_a_file_grows_while_it_is_used_and_never_shrinks() {
             assert!(grow(u64::MAX).unwrap_err().detail.contains("at most 64T"));
             assert!(host.read(&host.volume()) == data);
         }
-        for (folder, site, way) in [
+        for (folder, site, advice) in [
             ("/mnt/c", PoolSite::Default, "resize2fs"),
             ("/mnt/d", PoolSite::Loop(SIZE), "storage init"),
         ] {
             let refused =
                 make(folder, StoreKind::Qcow2, &site).grow(POOL, 2 * SIZE, &CallContext::default());
-            assert!(refused.unwrap_err().detail.contains(way));
+            assert!(refused.unwrap_err().detail.contains(advice));
         }
     });
 }

@@ -11,8 +11,8 @@ use crate::machine::{isolated, isolated_with_zfs, sh};
 
 for_every_store!(a_pool_that_is_not_listed_is_never_erased);
 
-fn existing(place: &str) -> PoolSite {
-    PoolSite::Existing(place.to_owned())
+fn existing(location: &str) -> PoolSite {
+    PoolSite::Existing(location.to_owned())
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn a_pool_is_refused_where_it_could_do_harm() {
             make("dataset", StoreKind::Zfs, &existing("tank")).unwrap();
         }
         refuse("folder", StoreKind::Qcow2, PoolSite::Default, "already");
-        for (place, reason) in [
+        for (location, reason) in [
             ("good", "absolute"),
             ("/mnt/none", "not a folder"),
             ("/mnt/link", "link"),
@@ -60,16 +60,16 @@ fn a_pool_is_refused_where_it_could_do_harm() {
             ("/mnt/good/palisade/drafts", "to a pool"),
             ("/mnt/service/pools/folder", "to a pool"),
         ] {
-            refuse("a", StoreKind::Qcow2, existing(place), reason);
+            refuse("a", StoreKind::Qcow2, existing(location), reason);
         }
-        for (place, reason) in [
+        for (location, reason) in [
             ("-r", "no dataset"),
             ("tank@a", "no dataset"),
             ("tank/none", "no dataset"),
             ("tank", "already"),
             ("tank/palisade", "already"),
         ] {
-            refuse("a", StoreKind::Zfs, existing(place), reason);
+            refuse("a", StoreKind::Zfs, existing(location), reason);
         }
         let capabilities: Vec<_> = pools
             .survey()

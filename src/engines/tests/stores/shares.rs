@@ -55,11 +55,11 @@ impl Pool {
     /// Returns how many quotas have changed.
     fn share(&mut self) -> usize {
         let capacity = self.capacity();
-        let shown = Capacity {
+        let reported = Capacity {
             free_bytes: capacity.free_bytes + self.cached_bytes,
             ..capacity
         };
-        let changed = changes(shown, &self.claims);
+        let changed = changes(reported, &self.claims);
         for (server, bytes) in &changed {
             self.claims[usize::from(server.get()[0])].quota.limit_bytes = Some(*bytes);
         }

@@ -16,13 +16,13 @@ for_every_store_and_ceph!(
 
 async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     let host = Host::new("a", kind, &PoolSite::Loop(256 << 20));
-    let work = CallContext::default();
-    let draft = host.store.draft(SERVER, None, &work).unwrap();
+    let context = CallContext::default();
+    let draft = host.store.draft(SERVER, None, &context).unwrap();
     std::fs::write(draft.join("half"), "made").unwrap();
     assert_eq!(host.store.volume(SERVER), Ok(None));
     assert_eq!(
         host.store
-            .snapshot(SERVER, point(1), None, &work)
+            .snapshot(SERVER, point(1), None, &context)
             .unwrap_err()
             .code,
         ProblemCode::Missing
@@ -31,18 +31,18 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     assert!(!host.volume().join("half").exists());
     assert_eq!(host.store.finish(SERVER), Ok(host.volume()));
     assert_eq!(
-        host.store.draft(SERVER, None, &work).unwrap_err().code,
+        host.store.draft(SERVER, None, &context).unwrap_err().code,
         ProblemCode::Invalid
     );
     assert_eq!(
         host.store
-            .draft(CLONE, Some((SERVER, point(9))), &work)
+            .draft(CLONE, Some((SERVER, point(9))), &context)
             .unwrap_err()
             .code,
         ProblemCode::Missing
     );
 
-    let size = host.store.size(SERVER, &work).unwrap();
+    let size = host.store.size(SERVER, &context).unwrap();
     assert!(
         (MIB as u64..2 * MIB as u64).contains(&size.referenced_bytes.unwrap()),
         "{size:?}"
@@ -125,22 +125,22 @@ fn the_disk_of_a_running_machine_comes_from_its_engine() {
             host.volume().join(DISK).display()
         ));
         host.write(&host.volume(), 0, b"later");
-        let work = CallContext::default();
-        let mut copy = |order: &engines::stores::DiskCopyRequest<'_>| {
+        let context = CallContext::default();
+        let mut copy = |request: &engines::stores::DiskCopyRequest<'_>| {
             sh(&format!(
                 "qemu-img convert -O raw /mnt/instant {}",
-                order.target.display()
+                request.target.display()
             ));
             Ok(engines::stores::Copied::Whole(None))
         };
         host.store
-            .snapshot(SERVER, point(1), Some(&mut copy), &work)
+            .snapshot(SERVER, point(1), Some(&mut copy), &context)
             .unwrap();
         host.assert_holds(1, &data);
-        work.cancel();
+        context.cancel();
         assert!(
             host.store
-                .snapshot(SERVER, point(2), Some(&mut copy), &work)
+                .snapshot(SERVER, point(2), Some(&mut copy), &context)
                 .is_err()
         );
         assert!(!host.contents().contains(&point(2).to_string()));

@@ -125,10 +125,10 @@ fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
         for number in 1..=4 {
             host.snapshot(number);
         }
-        let held = named(&host, point(1));
+        let held_snapshot = named(&host, point(1));
         let clone = format!("{}/theirs", root_of(&host));
         sh(&format!(
-            "zfs hold backup {held}; zfs clone -o mountpoint=none {} {clone}",
+            "zfs hold backup {held_snapshot}; zfs clone -o mountpoint=none {} {clone}",
             named(&host, point(2))
         ));
         for number in 1..=4 {
@@ -140,7 +140,9 @@ fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
             "{}",
             host.contents()
         );
-        sh(&format!("zfs release backup {held}; zfs destroy {clone}"));
+        sh(&format!(
+            "zfs release backup {held_snapshot}; zfs destroy {clone}"
+        ));
         host.store.wipe(SERVER).unwrap();
         assert_eq!(host.contents(), "");
     });
@@ -276,20 +278,20 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
         let zpool = sh("zpool list -Ho name");
         let volume = host.volume();
         sh("mount -o remount,size=$(($(df --output=used /mnt | tail -n 1) + 512))k /mnt");
-        let _fails_once_the_zpool_is_suspended =
-            std::fs::write(volume.join("more"), noise(1, 4 * MIB));
+        // This write fails once the zpool is suspended.
+        let _ = std::fs::write(volume.join("more"), noise(1, 4 * MIB));
         let problem = host
             .store
             .snapshot(SERVER, point(1), None, &CallContext::default())
             .unwrap_err();
-        let room = host.store.capacity().unwrap_err();
+        let capacity_problem = host.store.capacity().unwrap_err();
         sh(&format!(
             "mount -o remount,size=1G /mnt; zpool clear {zpool}"
         ));
         let advice = format!("run `zpool clear {zpool}`");
         assert!(
-            problem.detail.ends_with(&advice) && room.detail.ends_with(&advice),
-            "{problem}; {room}"
+            problem.detail.ends_with(&advice) && capacity_problem.detail.ends_with(&advice),
+            "{problem}; {capacity_problem}"
         );
         // The call that was left behind has to end first.
         let mut tries = tokio::time::interval(std::time::Duration::from_millis(50));

@@ -93,40 +93,39 @@ impl AddressReporter {
     fn report(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
         let host = self.host.identity.host;
         let views = self.host.views();
-        let main = self.configured.address;
+        let main_address = self.configured.address;
         let row = views.hosts.get(host)?;
         // Try to bind the address too: it may be on the loopback device, which the list omits.
-        let is_here =
+        let is_local =
             |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
         let has_moved = match row.peer {
-            Some(known) => known != main,
-            None => !row.addresses.contains(&main.ip()) && is_here(&main.ip()),
+            Some(known) => known != main_address,
+            None => !row.addresses.contains(&main_address.ip()) && is_local(&main_address.ip()),
         };
-        let named = Vec::from_iter(self.configured.addresses());
-        let gone = row
+        let configured = Vec::from_iter(self.configured.addresses());
+        let missing_addresses = row
             .addresses
             .iter()
-            .filter(|address| !is_here(address) && !named.contains(address));
-        self.missing = gone
+            .filter(|address| !is_local(address) && !configured.contains(address));
+        self.missing = missing_addresses
             .map(|address| (*address, self.missing.get(address).copied().unwrap_or(now)))
             .collect();
-        let stays = |address: &&IpAddr| {
+        let is_kept = |address: &&IpAddr| {
             self.missing
                 .get(address)
                 .is_none_or(|at| !has_moved && now < *at + ABSENCE)
         };
-        let addresses =
-            BTreeSet::from_iter(
-                (row.addresses.iter().filter(stays))
-                    .chain(named.iter().filter(|address| {
-                        is_here(address) || (has_moved && **address == main.ip())
-                    }))
-                    .chain(present.iter().filter(|address| is_public(**address)))
-                    .copied(),
-            );
+        let addresses = BTreeSet::from_iter(
+            (row.addresses.iter().filter(is_kept))
+                .chain(configured.iter().filter(|address| {
+                    is_local(address) || (has_moved && **address == main_address.ip())
+                }))
+                .chain(present.iter().filter(|address| is_public(**address)))
+                .copied(),
+        );
         let is_due = has_moved || addresses != row.addresses.iter().copied().collect();
         let addresses = addresses.into_iter().collect();
-        let peer = has_moved.then_some(main);
+        let peer = has_moved.then_some(main_address);
         is_due.then_some(HostRenumbered {
             host,
             addresses,

@@ -49,7 +49,7 @@ impl BackgroundTask for AlertTask {
     const NAME: &'static str = "alerts";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let this = self.host.identity.host;
+        let this_host = self.host.identity.host;
         let cluster = self.host.cluster();
         let local = [
             (AlertKind::Clock, self.clock()),
@@ -61,15 +61,15 @@ impl BackgroundTask for AlertTask {
             (AlertKind::Reports, self.reports().map(without_remedy)),
         ];
         let local = local.into_iter().chain(self.coverage(&cluster));
-        let local = local.filter_map(|(kind, words)| {
-            words.map(|(trouble, remedy)| Danger {
-                host: this,
+        let local = local.filter_map(|(kind, text)| {
+            text.map(|(trouble, remedy)| Danger {
+                host: this_host,
                 kind,
                 trouble,
                 remedy,
             })
         });
-        let older = cluster.hosts.iter().filter_map(|host| {
+        let version_alerts = cluster.hosts.iter().filter_map(|host| {
             let (trouble, remedy) = held_up_by(host.status.as_ref()?.level, &HELD_UP)?;
             Some(Danger {
                 host: host.id,
@@ -78,13 +78,18 @@ impl BackgroundTask for AlertTask {
                 remedy,
             })
         });
-        let noticed = Vec::from_iter(local.chain(self.twins()).chain(older).take(Danger::MOST));
+        let alerts = Vec::from_iter(
+            local
+                .chain(self.twins())
+                .chain(version_alerts)
+                .take(Danger::MOST),
+        );
         let about_this = cluster
             .dangers()
             .into_iter()
-            .filter(|danger| danger.host == this);
-        self.log_new(noticed.iter().cloned().chain(about_this));
-        self.host.state.dangers.send_replace(noticed);
+            .filter(|danger| danger.host == this_host);
+        self.log_new(alerts.iter().cloned().chain(about_this));
+        self.host.state.dangers.send_replace(alerts);
         BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }
@@ -137,13 +142,16 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         let others = others.filter_map(|host| host.status.as_ref()?.reports.as_ref());
         let coverage_hints = self.sensors.coverage_hints();
         let local_status = listen.map(|listen| coverage_hints.reports(listen, now.wall));
-        let all: Vec<_> = local_status.iter().chain(others).collect();
+        let statuses: Vec<_> = local_status.iter().chain(others).collect();
         [
             (
                 AlertKind::Unprotected,
                 coverage_hints.blocks_warning(now.wall),
             ),
-            (AlertKind::Tls, coverage_hints.tls_warning(&all, now.wall)),
+            (
+                AlertKind::Tls,
+                coverage_hints.tls_warning(&statuses, now.wall),
+            ),
             (
                 AlertKind::Ports,
                 coverage_hints.filter_warning().or_else(|| {
@@ -170,7 +178,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
             .twins
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        twins.retain(|_, (_, seen)| now < *seen + TWIN_SHOWN);
+        twins.retain(|_, (_, seen_at)| now < *seen_at + TWIN_SHOWN);
         let danger = |(host, (source, _)): (&HostId, &(IpAddr, Duration))| Danger {
             host: *host,
             kind: AlertKind::Twin,
@@ -219,17 +227,17 @@ mod tests {
 
     #[test]
     fn an_older_host_is_named_with_what_waits_for_it_or_with_the_way_to_upgrade_it() {
-        let said = |level| held_up_by(Level::new(level), &["there are no sites"]);
+        let alert_for = |level| held_up_by(Level::new(level), &["there are no sites"]);
         let oldest = OLDEST_LEVEL.get();
-        assert!(said(oldest - 1).unwrap().1.ends_with(TOO_OLD));
+        assert!(alert_for(oldest - 1).unwrap().1.ends_with(TOO_OLD));
         assert!(
-            said(oldest)
+            alert_for(oldest)
                 .unwrap()
                 .1
                 .ends_with("Until it is upgraded, there are no sites")
         );
         assert_eq!(
-            [said(oldest + 1), held_up_by(LEVEL, &HELD_UP)],
+            [alert_for(oldest + 1), held_up_by(LEVEL, &HELD_UP)],
             [None, None]
         );
     }

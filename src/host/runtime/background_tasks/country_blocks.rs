@@ -72,31 +72,31 @@ impl BackgroundTask for CountryBlocks {
             let lookup = Arc::clone(&self.lookup);
             let firewall_handle = self.firewall_handle.clone();
             let protection = inputs.protection.clone();
-            let moved = tokio::task::spawn_blocking(move || {
+            let joined = tokio::task::spawn_blocking(move || {
                 firewall_handle.countries(lookup.networks(&protection))
             });
-            if moved.await.is_err() {
+            if joined.await.is_err() {
                 return BackgroundTaskOutcome::failed(
                     next,
                     "cannot read the networks of the countries".to_owned(),
                 );
             }
         }
-        let named = self.lookup.named_by_customers();
-        let database = if named.is_empty() {
+        let countries = self.lookup.named_by_customers();
+        let database = if countries.is_empty() {
             None
         } else {
             inputs.database
         };
-        let wanted = (named, database);
+        let wanted = (countries, database);
         if wanted != self.of_customers {
             let lookup = Arc::clone(&self.lookup);
             let firewall_handle = self.firewall_handle.clone();
-            let named = wanted.0.clone();
-            let moved = tokio::task::spawn_blocking(move || {
-                firewall_handle.customer_countries(lookup.networks_of(named))
+            let countries = wanted.0.clone();
+            let joined = tokio::task::spawn_blocking(move || {
+                firewall_handle.customer_countries(lookup.networks_of(countries))
             });
-            if moved.await.is_err() {
+            if joined.await.is_err() {
                 return BackgroundTaskOutcome::failed(
                     next,
                     "cannot read the networks of the countries".to_owned(),
@@ -146,14 +146,14 @@ impl Lookup {
             .collect()
     }
 
-    fn networks_of(&self, named: Named) -> actuators::firewall::CountryNetworks {
+    fn networks_of(&self, countries: Named) -> actuators::firewall::CountryNetworks {
         let Some(database) = self.geo.now().database else {
             return Default::default();
         };
         let ranges = |wanted: Option<_>| {
             let Networks { v4, v6 } = database
                 .countries
-                .networks(|country| wanted.is_none_or(|one| one == country));
+                .networks(|country| wanted.is_none_or(|wanted_country| wanted_country == country));
             let v4 = v4
                 .into_iter()
                 .map(|range| ((*range.start()).into(), (*range.end()).into()));
@@ -163,7 +163,7 @@ impl Lookup {
             )
             .collect()
         };
-        named
+        countries
             .into_iter()
             .map(|country| (country, ranges(country)))
             .collect()

@@ -44,9 +44,9 @@ impl EarlierChoices {
 
     async fn report(&self) -> anyhow::Result<()> {
         let host = Arc::clone(&self.host);
-        let made = spawn_blocking(move || choices_in_log(&host)).await?;
-        let made = made.context("look in the log for the settings that were chosen")?;
-        let body = CommandBody::compute(ComputeCommand::Report(Report::EarlierChoices(made)));
+        let choices = spawn_blocking(move || choices_in_log(&host)).await?;
+        let choices = choices.context("look in the log for the settings that were chosen")?;
+        let body = CommandBody::compute(ComputeCommand::Report(Report::EarlierChoices(choices)));
         // Ignore a failure: the next run submits the report again.
         drop(self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
         Ok(())
@@ -63,11 +63,11 @@ fn choices_in_log(host: &HostHandle) -> anyhow::Result<BTreeSet<Choice>> {
         host.identity.cluster,
         applied,
     )?;
-    let mut made = BTreeSet::new();
+    let mut choices = BTreeSet::new();
     log.each_of_kinds(
         |kind| matches!(kind, Kind::SettingsChanged | Kind::ServerChanged),
         |_, envelope| {
-            made.extend(
+            choices.extend(
                 envelope
                     .events
                     .iter()
@@ -75,7 +75,7 @@ fn choices_in_log(host: &HostHandle) -> anyhow::Result<BTreeSet<Choice>> {
             );
         },
     )?;
-    Ok(made)
+    Ok(choices)
 }
 
 impl BackgroundTask for EarlierChoices {

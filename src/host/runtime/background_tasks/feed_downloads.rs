@@ -84,7 +84,7 @@ impl BackgroundTask for FeedDownloadTask {
         let term = self.host.overview().as_ref().map(|overview| overview.term);
         let leader_since = self
             .leader_since
-            .filter(|(held, _)| *held == term)
+            .filter(|(known_term, _)| *known_term == term)
             .unwrap_or((term, self.now()));
         self.leader_since = Some(leader_since);
         let feeds: BTreeMap<Text, Feed> = self
@@ -95,30 +95,30 @@ impl BackgroundTask for FeedDownloadTask {
             .map(|(name, feed)| (name.clone(), feed.clone()))
             .collect();
         self.tried
-            .retain(|name, tried| feeds.get(name).is_some_and(|feed| feed.url == tried.url));
+            .retain(|name, state| feeds.get(name).is_some_and(|feed| feed.url == state.url));
         for (name, feed) in &feeds {
-            let mut tried = self.tried.remove(name).unwrap_or_default();
-            if tried.asked_at != feed.asked_at {
-                tried = DownloadState {
+            let mut state = self.tried.remove(name).unwrap_or_default();
+            if state.asked_at != feed.asked_at {
+                state = DownloadState {
                     asked_at: feed.asked_at,
                     url: feed.url.clone(),
-                    wait: tried.wait,
+                    wait: state.wait,
                     ..DownloadState::default()
                 };
             }
-            tried.wait = tried.wait.max(feed.waits_until());
-            let goes_on = tried.begun.as_ref().and_then(|begun| begun.goes_on);
-            if goes_on
-                .or(feed.due(tried.at, leader_since.1))
+            state.wait = state.wait.max(feed.waits_until());
+            let resume_at = state.begun.as_ref().and_then(|paused| paused.goes_on);
+            if resume_at
+                .or(feed.due(state.at, leader_since.1))
                 .is_some_and(|due| due <= self.now())
             {
-                let result = self.open_and_download(name, feed, &mut tried).await;
-                tried.at = Some(self.now());
+                let result = self.open_and_download(name, feed, &mut state).await;
+                state.at = Some(self.now());
                 if let Some(result) = result.transpose() {
                     self.record(name, feed, result).await;
                 }
             }
-            self.tried.insert(name.clone(), tried);
+            self.tried.insert(name.clone(), state);
         }
         BackgroundTaskOutcome::ok(if feeds.is_empty() {
             Next::OnLog
@@ -158,13 +158,13 @@ impl FeedDownloadTask {
         &self,
         name: &Text,
         feed: &Feed,
-        tried: &mut DownloadState,
+        state: &mut DownloadState,
     ) -> Result<Option<FeedRefreshed>, String> {
         let url = self
             .vault
             .whole_url(Some(name), &feed.url, feed.sealed_url.clone())
             .await?;
-        self.download(name, &url, tried)
+        self.download(name, &url, state)
             .await
             .map_err(|reason| without_keys_of(&url, &reason))
     }
@@ -174,29 +174,31 @@ impl FeedDownloadTask {
         &self,
         name: &Text,
         url: &str,
-        tried: &mut DownloadState,
+        state: &mut DownloadState,
     ) -> Result<Option<FeedRefreshed>, String> {
-        if let Some(until) = tried.wait.filter(|until| self.now() < *until) {
+        if let Some(until) = state.wait.filter(|until| self.now() < *until) {
             return Err(provider::with_wait("the server was not asked", until));
         }
-        let fresh = || Download {
+        let new_download = || Download {
             url: url.to_owned(),
             pages: Pages::default(),
             count: 0,
             goes_on: None,
         };
-        let mut download = tried.begun.take().unwrap_or_else(fresh);
+        let mut download = state.begun.take().unwrap_or_else(new_download);
         let began = self.now();
         let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| BETWEEN_ROWS);
         for _ in 0..PAGES_IN_A_ROW {
-            let came = tried
+            let cached = state
                 .came
                 .as_ref()
-                .filter(|(_, came)| download.count == 0 && self.files.has(&came.file));
-            let known = came.map(|(version, _)| version.clone()).unwrap_or_default();
-            let (bytes, version) = match self.fetch(&download.url, &known).await? {
+                .filter(|(_, cached)| download.count == 0 && self.files.has(&cached.file));
+            let known_version = cached
+                .map(|(version, _)| version.clone())
+                .unwrap_or_default();
+            let (bytes, version) = match self.fetch(&download.url, &known_version).await? {
                 Ok(Fetched::File { bytes, version }) => (bytes, version),
-                Ok(Fetched::Unchanged) => return Ok(came.map(|(_, refreshed)| refreshed.clone())),
+                Ok(Fetched::Unchanged) => return Ok(cached.map(|(_, refreshed)| refreshed.clone())),
                 // APIBan answers "no new bans" with this status. The parser distinguishes that from
                 // an error.
                 Err(Reason::Declined {
@@ -209,14 +211,14 @@ impl FeedDownloadTask {
                     retry_after,
                     ..
                 }) => {
-                    tried.wait =
+                    state.wait =
                         retry_after.and_then(|header| provider::retry_after(&header, self.now()));
-                    tried.begun = Some(Download {
+                    state.begun = Some(Download {
                         goes_on: None,
                         ..download
                     });
                     let reason = format!("the server says {status}");
-                    return Err(tried.wait.map_or_else(
+                    return Err(state.wait.map_or_else(
                         || reason.clone(),
                         |until| provider::with_wait(&reason, until),
                     ));
@@ -233,7 +235,7 @@ impl FeedDownloadTask {
                     None
                 };
                 let refreshed = self.store(name.clone(), download.pages).await?;
-                tried.came = version.map(|version| (version, refreshed.clone()));
+                state.came = version.map(|version| (version, refreshed.clone()));
                 return Ok(Some(refreshed));
             };
             if download.count >= MOST_PAGES {
@@ -244,7 +246,7 @@ impl FeedDownloadTask {
                 break;
             }
         }
-        tried.begun = Some(Download {
+        state.begun = Some(Download {
             goes_on: Some(self.now().after(pause)),
             ..download
         });
@@ -317,14 +319,14 @@ impl FeedDownloadTask {
             (download.pages.add(&bytes, &exempt, now), download)
         });
         let (summary, mut download) = reading.await.map_err(|_| "it cannot be read".to_owned())?;
-        let hidden = |text: String| {
+        let hide_if_keyed = |text: String| {
             if key.is_some() {
                 "its answer is not a list; check the URL and the key".into()
             } else {
                 text
             }
         };
-        let summary = summary.map_err(|error| hidden(error.to_string()))?;
+        let summary = summary.map_err(|error| hide_if_keyed(error.to_string()))?;
         download.count += 1;
         let next = summary
             .next_page
@@ -378,15 +380,15 @@ impl FeedDownloadTask {
             })
         });
         // The URL may have changed during the download.
-        let is_asked = self
+        let is_still_wanted = self
             .host
             .views()
             .feeds
             .get(name)
-            .is_some_and(|held| held.asked_at == feed.asked_at);
+            .is_some_and(|current| current.asked_at == feed.asked_at);
         let mut id = [0; 16];
         // If the command is refused, the feed is downloaded again after its pause.
-        if is_asked && getrandom::fill(&mut id).is_ok() {
+        if is_still_wanted && getrandom::fill(&mut id).is_ok() {
             let _ = self
                 .host
                 .submit(CommandId::new(id), Caller::SYSTEM, CommandBody::Feed(event))

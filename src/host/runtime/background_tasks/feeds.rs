@@ -42,7 +42,7 @@ impl BackgroundTask for FeedTask {
         } else {
             Next::OnLogOrAfter(POLL_INTERVAL)
         };
-        let held = self
+        let current = self
             .host
             .state
             .feeds
@@ -50,7 +50,8 @@ impl BackgroundTask for FeedTask {
             .unwrap_or_else(PoisonError::into_inner)
             .clone();
         let files = Arc::clone(&self.files);
-        let loaded = tokio::task::spawn_blocking(move || Self::load(&files, wanted, &held)).await;
+        let loaded =
+            tokio::task::spawn_blocking(move || Self::load(&files, wanted, &current)).await;
         let Ok(loaded) = loaded else {
             return BackgroundTaskOutcome::failed(
                 Next::After(POLL_INTERVAL),
@@ -107,12 +108,12 @@ impl FeedTask {
     fn load(
         files: &SharedFiles,
         wanted: Vec<(Text, RuleMode, SharedFile)>,
-        held: &[LoadedFeed],
+        current: &[LoadedFeed],
     ) -> Vec<LoadedFeed> {
         let load = |(name, mode, file): (Text, RuleMode, SharedFile)| {
-            let before = held.iter().find(|held| held.name == name);
-            let same = before.filter(|held| held.digest == file.digest);
-            let fresh = || {
+            let previous = current.iter().find(|current| current.name == name);
+            let unchanged = previous.filter(|current| current.digest == file.digest);
+            let read_new = || {
                 let text = files.get(file.digest).ok()?; // `FileSyncTask` fetches it.
                 let named = read(&text, &[]).ok()?.named;
                 Some(LoadedFeed {
@@ -122,7 +123,10 @@ impl FeedTask {
                     named: Arc::new(named),
                 })
             };
-            let loaded = same.cloned().or_else(fresh).or_else(|| before.cloned());
+            let loaded = unchanged
+                .cloned()
+                .or_else(read_new)
+                .or_else(|| previous.cloned());
             loaded.map(|loaded| LoadedFeed { mode, ..loaded })
         };
         wanted.into_iter().filter_map(load).collect()

@@ -86,11 +86,11 @@ impl BackgroundTask for GeoIpTask {
             return BackgroundTaskOutcome::ok(Next::OnLog);
         }
         let now = self.chosen.host.clocks.now().monotonic;
-        let found = wanted.map(|file| (file, self.chosen.files.has(&file)));
-        let is_tried =
-            |(before, at): &(_, Duration)| *before == found && now < *at + RETRY_INTERVAL;
-        if !self.tried.as_ref().is_some_and(is_tried) {
-            self.tried = Some((found, now));
+        let attempt = wanted.map(|file| (file, self.chosen.files.has(&file)));
+        let is_recent_attempt =
+            |(before, at): &(_, Duration)| *before == attempt && now < *at + RETRY_INTERVAL;
+        if !self.tried.as_ref().is_some_and(is_recent_attempt) {
+            self.tried = Some((attempt, now));
             let chosen = Arc::clone(&self.chosen);
             let _ = tokio::task::spawn_blocking(move || chosen.load_chosen()).await; // The next run retries it.
         }
@@ -202,7 +202,7 @@ impl DatabaseValidator {
     pub(crate) async fn prepare(
         &self,
         source: GeoSource,
-        doubts: OnSuspiciousDatabase,
+        on_suspicious: OnSuspiciousDatabase,
     ) -> Result<GeoDatabase, Refusal> {
         let now = self.host.clocks.now().wall;
         let bytes = match source {
@@ -218,7 +218,8 @@ impl DatabaseValidator {
         let geo = self.geo.clone();
         let files = Arc::clone(&self.files);
         let examined =
-            tokio::task::spawn_blocking(move || examine(&geo, &files, bytes, doubts, now)).await;
+            tokio::task::spawn_blocking(move || examine(&geo, &files, bytes, on_suspicious, now))
+                .await;
         examined.map_err(|error| refusal("not_examined", None, error.to_string()))?
     }
 
@@ -254,35 +255,35 @@ fn examine(
     geo: &Geo,
     files: &SharedFiles,
     bytes: Vec<u8>,
-    doubts: OnSuspiciousDatabase,
+    on_suspicious: OnSuspiciousDatabase,
     now: Timestamp,
 ) -> Result<GeoDatabase, Refusal> {
-    let wrong = |detail: String| {
+    let not_a_database = |detail: String| {
         refusal(
             "not_a_database",
             Some("database"),
             format!("database: {detail}"),
         )
     };
-    let bytes =
-        fetch::unpack(bytes, MAX_COUNTRIES_BYTES).map_err(|error| wrong(error.to_string()))?;
-    let new = Database::read(&bytes).map_err(|error| wrong(format!("{error:#}")))?;
+    let bytes = fetch::unpack(bytes, MAX_COUNTRIES_BYTES)
+        .map_err(|error| not_a_database(error.to_string()))?;
+    let new = Database::read(&bytes).map_err(|error| not_a_database(format!("{error:#}")))?;
     let current = geo.now().database;
     match new
         .countries
         .examine(current.as_ref().map(|current| &current.countries), now)
     {
         Ok(()) => {}
-        Err(Unsuitable::Changed { .. }) if doubts == OnSuspiciousDatabase::Accept => {}
-        Err(held @ Unsuitable::Changed { .. }) => {
-            return Err(refusal("countries_change", None, held.to_string()));
+        Err(Unsuitable::Changed { .. }) if on_suspicious == OnSuspiciousDatabase::Accept => {}
+        Err(change @ Unsuitable::Changed { .. }) => {
+            return Err(refusal("countries_change", None, change.to_string()));
         }
         Err(
             unfit @ (Unsuitable::FewCountries { .. }
             | Unsuitable::FromFuture { .. }
             | Unsuitable::Older { .. }),
         ) => {
-            return Err(wrong(unfit.to_string()));
+            return Err(not_a_database(unfit.to_string()));
         }
     }
     let file = files
@@ -301,14 +302,15 @@ fn refusal(code: &str, field: Option<&str>, detail: String) -> Refusal {
     }
 }
 
-/// Replaces the month placeholder in a URL with the month that was `ago` months before `now`.
-fn dated(url: &str, now: Timestamp, ago: u32) -> String {
+/// Replaces the month placeholder in a URL with the month that was `months_ago` months before
+/// `now`.
+fn dated(url: &str, now: Timestamp, months_ago: u32) -> String {
     let seconds = i64::try_from(now.since(Timestamp::ZERO).as_secs()).unwrap_or_default();
-    let then: Option<DateTime<Utc>> = DateTime::from_timestamp(seconds, 0);
-    let then = then
-        .and_then(|now| now.checked_sub_months(Months::new(ago)))
+    let date: Option<DateTime<Utc>> = DateTime::from_timestamp(seconds, 0);
+    let date = date
+        .and_then(|now| now.checked_sub_months(Months::new(months_ago)))
         .unwrap_or_default();
-    url.replace(MONTH, &then.format("%Y-%m").to_string())
+    url.replace(MONTH, &date.format("%Y-%m").to_string())
 }
 
 #[cfg(test)]

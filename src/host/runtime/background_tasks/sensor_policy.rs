@@ -105,17 +105,17 @@ impl BackgroundTask for SensorPolicy {
                 self.servers = SensorServers::of(&views.compute, &hosts);
             }
             let now = self.host.clocks.now();
-            let age = (
+            let passes_key = (
                 views.compute.revision(),
                 now.monotonic.as_secs() / PASSES_INTERVAL.as_secs(),
             );
-            if self.passes.1 != age {
+            if self.passes.1 != passes_key {
                 let rules = projections::plan::customers::rules(
                     views.owners(),
                     &views.known_sources,
                     now.wall,
                 );
-                self.passes = (passes_of(rules), age);
+                self.passes = (passes_of(rules), passes_key);
             }
             views.settings.current().clone()
         };
@@ -163,7 +163,7 @@ impl BackgroundTask for SensorPolicy {
 fn passes_of(
     rules: Vec<projections::plan::customers::CustomerRules>,
 ) -> sensors::customers::CustomerPasses {
-    let ends = |ranges: Vec<projections::spans::AddressRange>| {
+    let to_pairs = |ranges: Vec<projections::spans::AddressRange>| {
         ranges
             .iter()
             .map(|range| (range.first, range.last))
@@ -171,8 +171,8 @@ fn passes_of(
     };
     sensors::customers::CustomerPasses::new(rules.into_iter().map(|customer_rules| {
         (
-            ends(customer_rules.systems),
-            ends(customer_rules.allowed),
+            to_pairs(customer_rules.systems),
+            to_pairs(customer_rules.allowed),
             customer_rules.unblocked,
         )
     }))

@@ -139,8 +139,8 @@ impl Syslog {
 
 async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     let connector = TlsConnector::from(Arc::new(tls(config)?));
-    let found = actuators::resolver::resolve(&config.server.to_str()).await?;
-    let addresses: Vec<_> = found
+    let resolved = actuators::resolver::resolve(&config.server.to_str()).await?;
+    let addresses: Vec<_> = resolved
         .into_iter()
         .map(|address| SocketAddr::new(address, config.port))
         .collect();
@@ -155,12 +155,12 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     let mut ignored = io::sink();
     stream.write_all(batch.as_bytes()).await?;
     stream.flush().await?;
-    if let Ok(ended) = timeout(duration, io::copy(&mut stream, &mut ignored)).await {
-        let why = ended
+    if let Ok(copy_result) = timeout(duration, io::copy(&mut stream, &mut ignored)).await {
+        let cause = copy_result
             .err()
             .filter(|error| error.kind() != ErrorKind::UnexpectedEof);
-        let why = why.map(|error| format!(" ({error})")).unwrap_or_default();
-        bail!("the server closed the connection{why}; does it ask for syslog.certificate?");
+        let cause = cause.map(|error| format!(" ({error})")).unwrap_or_default();
+        bail!("the server closed the connection{cause}; does it ask for syslog.certificate?");
     }
     stream.shutdown().await?;
     // A server that closes with unread data resets the connection.

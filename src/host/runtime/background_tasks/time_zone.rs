@@ -33,14 +33,16 @@ impl DefaultTimeZone {
         };
         // With `read_at`, the leader refuses the command if a user has changed the notifications
         // meanwhile.
-        let by = Caller {
+        let caller = Caller {
             read_at: Some(views.applied()),
             ..Caller::SYSTEM
         };
-        views
-            .compute
-            .can_take_time_zone()
-            .then(|| (by, CommandBody::mail(NotificationsSet { after, before })))
+        views.compute.can_take_time_zone().then(|| {
+            (
+                caller,
+                CommandBody::mail(NotificationsSet { after, before }),
+            )
+        })
     }
 }
 
@@ -57,12 +59,12 @@ impl BackgroundTask for DefaultTimeZone {
         } else {
             self.command(zone)
         };
-        let Some((by, body)) = command else {
+        let Some((caller, body)) = command else {
             return BackgroundTaskOutcome::ok(Next::After(REST));
         };
         if self.may_write() {
             // The next run checks whether the command took effect.
-            drop(self.host.submit(HOUSEKEEPING, by, body).await);
+            drop(self.host.submit(HOUSEKEEPING, caller, body).await);
         }
         BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }

@@ -51,18 +51,18 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             planned.report_step(engines.send_snapshot(transfer).await.map(Output::Sent))
         }
         Action::Routine(transfer) => {
-            let taken = send_engine_request(
+            let snapshot_result = send_engine_request(
                 engines,
                 planned,
                 EngineRequest::Snapshot(transfer.epoch_token, transfer.point),
                 None,
             )
             .await;
-            let sent = match taken {
+            let send_result = match snapshot_result {
                 Ok(_) => engines.send_snapshot(transfer).await,
                 Err(problem) => Err(problem),
             };
-            planned.report_step(sent.map(Output::Sent))
+            planned.report_step(send_result.map(Output::Sent))
         }
         Action::Request(EngineRequest::TestBoot(epoch_token, definition), _) => {
             planned.report(test_boot(engines, planned, *epoch_token, definition).await)
@@ -77,8 +77,9 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
         Action::Probed(server, probe, snapshot) => {
             let reply = engines.check_health(*server, probe.clone()).await;
-            let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
-            planned.report(taken.map(|_| EngineResponse::of_health_check(reply)))
+            let snapshot_result =
+                send_engine_request(engines, planned, snapshot.clone(), None).await;
+            planned.report(snapshot_result.map(|_| EngineResponse::of_health_check(reply)))
         }
         Action::Remote(task) => planned.report_step(engines.run_remote_step(*task).await),
         Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),
@@ -104,11 +105,12 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
     let report = with_size(engines, within_level(engines, report)).await;
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.
-    for _ in 0..if matches!(planned.name, ActionKey::Power(_)) {
+    let max_attempts = if matches!(planned.name, ActionKey::Power(_)) {
         MAX_STATE_REPORT_ATTEMPTS
     } else {
         u32::MAX
-    } {
+    };
+    for _ in 0..max_attempts {
         match engines.report(report.clone()).await {
             Ok(()) => break,
             Err(_) => sleep(REPORT_RETRY_DELAY).await,
@@ -140,17 +142,17 @@ async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
         ..
     } = &mut report
     {
-        let question = {
+        let size_request = {
             let compute = &engines.host.views().compute;
             compute
                 .task(*task)
                 .filter(|task| task.step() == Some(*step))
                 .and_then(|task| compute.measurement_for(task))
         };
-        let Some(question) = question else {
+        let Some(size_request) = size_request else {
             return report;
         };
-        match engines.client.execute(question).await {
+        match engines.client.execute(size_request).await {
             Ok(EngineResponse::Bytes(bytes)) => *result = Ok(Output::Measured(bytes)),
             Ok(_) => {}
             Err(problem) => *result = Err(problem),
@@ -228,8 +230,8 @@ async fn add_secrets(
 ) -> Result<(), Problem> {
     let open = |sealed, purpose: &str| {
         let opening = engines.secrets.open(sealed, purpose.to_owned());
-        opening.map(|opened| {
-            opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))
+        opening.map(|decrypted| {
+            decrypted.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))
         })
     };
     if let (EngineRequest::Shared(SharedRequest::MakePool(.., key)), Some(sealed)) =
@@ -264,11 +266,11 @@ async fn add_secrets(
                 "this host cannot read the set-up of the new server",
             )
         };
-        let opened =
+        let decrypted =
             serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
         *setup = engine_protocol::GuestSetup {
             options: std::mem::take(&mut setup.options),
-            ..opened
+            ..decrypted
         };
     }
     Ok(())
@@ -304,10 +306,10 @@ async fn send_engine_request(
         );
     }
     hide_resets(engines, planned, &engine_request).await;
-    let report = |progress| note_progress(engines, planned, progress);
+    let report_progress = |progress| note_progress(engines, planned, progress);
     let mut answer = engines
         .client
-        .execute_with_progress(engine_request.clone(), report)
+        .execute_with_progress(engine_request.clone(), report_progress)
         .await;
     if let (
         EngineRequest::MakeVolume {
@@ -320,20 +322,20 @@ async fn send_engine_request(
     ) = (&engine_request, &answer)
         && problem.code == ProblemCode::Missing
     {
-        let place = PoolRef {
+        let pool_ref = PoolRef {
             host: engines.local_host_id(),
             pool: pool.clone(),
         };
-        let is_shared = engines.host.views().compute.is_shared(&place);
+        let is_shared = engines.host.views().compute.is_shared(&pool_ref);
         let pool = if is_shared {
             image_pool(pool, epoch_token.server)
         } else {
-            place.pool
+            pool_ref.pool
         };
-        engines.fetch_image(*image, &pool, report).await?;
+        engines.fetch_image(*image, &pool, report_progress).await?;
         answer = engines
             .client
-            .execute_with_progress(engine_request, report)
+            .execute_with_progress(engine_request, report_progress)
             .await;
     }
     match &answer {
@@ -367,9 +369,9 @@ async fn test_boot(
     let ActionKey::Step(task, ..) = planned.name else {
         return boot(definition.clone()).await;
     };
-    let mut with_call = definition.clone();
-    engines.add_test_call(task, &mut with_call).await;
-    match boot(with_call).await {
+    let mut definition_with_call = definition.clone();
+    engines.add_test_call(task, &mut definition_with_call).await;
+    match boot(definition_with_call).await {
         Ok(EngineResponse::Called(call)) => {
             engines.report_call_to_copy(task, call).await;
             Ok(EngineResponse::Reached)

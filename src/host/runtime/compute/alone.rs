@@ -55,11 +55,12 @@ impl AloneTask {
     /// Builds the request that updates the engine service's list, and returns it with the list that
     /// the service will then have.
     fn request(&self) -> Option<(AloneRequest, Option<List>)> {
-        let this = self.engines.local_host_id();
-        let heard = self.engines.hosts_heard_within(HEARD_WITHIN).0;
+        let local_host = self.engines.local_host_id();
+        let heard_hosts = self.engines.hosts_heard_within(HEARD_WITHIN).0;
         let compute = &self.engines.host.views().compute;
-        compute.host(this)?;
-        let is_settled = |startable: &&Startable| alone::report(compute, this, startable).is_none();
+        compute.host(local_host)?;
+        let is_settled =
+            |startable: &&Startable| alone::report(compute, local_host, startable).is_none();
         let settled = self
             .borrowed
             .iter()
@@ -75,7 +76,7 @@ impl AloneTask {
                 AloneRequest::Prepare {
                     changed: Vec::new(),
                     all: None,
-                    heard,
+                    heard: heard_hosts,
                     settled,
                 },
                 None,
@@ -90,19 +91,19 @@ impl AloneTask {
         let wanted = if is_removed {
             Vec::new()
         } else {
-            alone::startable(compute, this)
+            alone::startable(compute, local_host)
         };
-        let known =
+        let last_sent =
             |startable: &Startable| self.sent.as_ref()?.1.get(&startable.epoch_token.server);
-        let all = Some(
+        let all_servers = Some(
             wanted
                 .iter()
                 .map(|startable| startable.epoch_token.server)
                 .collect(),
         );
-        let (mut kept, mut changed): (Vec<_>, Vec<_>) = wanted
+        let (mut listed, mut changed): (Vec<_>, Vec<_>) = wanted
             .into_iter()
-            .partition(|startable| known(startable) == Some(startable));
+            .partition(|startable| last_sent(startable) == Some(startable));
         // If too many servers have changed, store an impossible revision, so that the next round
         // sends the rest.
         let revision = if changed.len() <= MAX_CHANGED {
@@ -111,16 +112,16 @@ impl AloneTask {
             u64::MAX
         };
         changed.truncate(MAX_CHANGED);
-        kept.extend(changed.iter().cloned());
-        let list = kept
+        listed.extend(changed.iter().cloned());
+        let list = listed
             .into_iter()
             .map(|startable| (startable.epoch_token.server, startable))
             .collect();
         Some((
             AloneRequest::Prepare {
                 changed,
-                all,
-                heard,
+                all: all_servers,
+                heard: heard_hosts,
                 settled,
             },
             Some((revision, list)),
@@ -145,11 +146,11 @@ impl AloneTask {
         }
         let reports = {
             let compute = &self.engines.host.views().compute;
-            let this = self.engines.local_host_id();
+            let local_host = self.engines.local_host_id();
             Vec::from_iter(
                 self.borrowed
                     .iter()
-                    .filter_map(|startable| alone::report(compute, this, startable)),
+                    .filter_map(|startable| alone::report(compute, local_host, startable)),
             )
         };
         join_all(

@@ -76,10 +76,10 @@ impl BackgroundTask for CapabilityReportTask {
     const NAME: &'static str = "engine_survey";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let asked = since_boot();
-        let mut surveyed = self.engines.refresh_capabilities().await;
-        let was_slow = asked + ENGINE_QUERY_TIMEOUT <= since_boot();
-        self.misses = if surveyed == Ok(false) {
+        let query_start = since_boot();
+        let mut refresh_result = self.engines.refresh_capabilities().await;
+        let was_slow = query_start + ENGINE_QUERY_TIMEOUT <= since_boot();
+        self.misses = if refresh_result == Ok(false) {
             self.misses.saturating_add(1)
         } else {
             0
@@ -106,10 +106,10 @@ impl BackgroundTask for CapabilityReportTask {
                 .is_some()
         {
             let reported = self.engines.report_capabilities(None).await;
-            surveyed = reported.and(Err("the engine service does not answer".to_owned()));
+            refresh_result = reported.and(Err("the engine service does not answer".to_owned()));
         }
-        match surveyed {
-            Ok(answers) => BackgroundTaskOutcome::ok(Next::After(if answers {
+        match refresh_result {
+            Ok(has_answered) => BackgroundTaskOutcome::ok(Next::After(if has_answered {
                 CAPABILITY_QUERY_INTERVAL
             } else {
                 CAPABILITY_RETRY_INTERVAL
@@ -129,9 +129,12 @@ impl BackgroundTask for LeaseTask {
     const NAME: &'static str = "vps_leases";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let this = self.0.local_host_id();
-        let problem = self.0.reconcile(|reconciler, at, _| {
-            let has_servers = at.compute.servers().any(|server| server.place.host == this);
+        let local_host = self.0.local_host_id();
+        let problem = self.0.reconcile(|reconciler, context, _| {
+            let has_servers = context
+                .compute
+                .servers()
+                .any(|server| server.place.host == local_host);
             if !has_servers {
                 return None;
             }

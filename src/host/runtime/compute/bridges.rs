@@ -37,7 +37,7 @@ impl BackgroundTask for BridgeTask {
 impl EngineHost {
     /// Checks this host's bridges and their uplinks, and reports what the log does not have yet.
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
-        let mut had_uplink = self.reporting_bridges.lock().await;
+        let mut networks_with_uplink = self.reporting_bridges.lock().await;
         let networks: Vec<ServerNetwork> = self.host.views().compute.networks().cloned().collect();
         let is_witness = self.host.views().hosts.is_witness(self.local_host_id());
         if networks.is_empty() || is_witness || self.is_sensor_only(self.local_host_id()) {
@@ -49,31 +49,32 @@ impl EngineHost {
                 .map(with_bridge_state)
                 .collect::<Result<Vec<_>, _>>()
         });
-        let found = inspection.await.map_err(|error| error.to_string())??;
-        let mut seen = Vec::from_iter(
-            found
+        let inspected = inspection.await.map_err(|error| error.to_string())??;
+        let mut unreported = Vec::from_iter(
+            inspected
                 .iter()
                 .map(|(network, state, _)| (network.clone(), *state)),
         );
         {
             let compute = &self.host.views().compute;
-            seen.retain(|(network, state)| {
+            unreported.retain(|(network, state)| {
                 compute.bridge_state(network, self.local_host_id()) != Some(*state)
                     || compute.is_own(network).is_none()
             });
         }
-        for some in seen.chunks(Compute::MAX_BRIDGES_REPORTED) {
-            self.report(Report::Bridges(some.to_vec())).await?;
+        for batch in unreported.chunks(Compute::MAX_BRIDGES_REPORTED) {
+            self.report(Report::Bridges(batch.to_vec())).await?;
         }
-        had_uplink.retain(|name| found.iter().any(|(network, ..)| network.name == *name));
-        for (network, _, uplink) in found {
+        networks_with_uplink
+            .retain(|name| inspected.iter().any(|(network, ..)| network.name == *name));
+        for (network, _, uplink) in inspected {
             let lacks_carrier = match uplink {
                 Some(Uplink::Up) => Some(false),
                 Some(Uplink::Down) => Some(true),
-                Some(Uplink::NoPort) if had_uplink.contains(&network.name) => Some(true),
+                Some(Uplink::NoPort) if networks_with_uplink.contains(&network.name) => Some(true),
                 Some(Uplink::NoPort) | None => None,
             };
-            had_uplink.extend(lacks_carrier.map(|_| network.name.clone()));
+            networks_with_uplink.extend(lacks_carrier.map(|_| network.name.clone()));
             let verdict = lock(&self.probe_verdicts).get(&network.name).copied();
             let report = self.host.views().compute.uplink_report(
                 self.local_host_id(),

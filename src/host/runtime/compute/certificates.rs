@@ -62,12 +62,13 @@ impl EngineHost {
         let running = async {
             let mut session = self.open_session_at(host, request).await?;
             let mut output = Vec::new();
+            // If a send fails, the session's last frame says why.
             for frame in (!input.is_empty())
                 .then_some([Frame::Data(input), Frame::End])
                 .into_iter()
                 .flatten()
             {
-                let _its_last_frame_says_why = session.input.send(frame).await;
+                let _ = session.input.send(frame).await;
             }
             loop {
                 match session.output.recv().await.context("the session was cut")? {

@@ -30,9 +30,9 @@ impl CustomerSessions {
         server: ServerId,
         customer: String,
     ) -> Result<SessionPermit, Problem> {
-        let too_many = |place: &str| {
+        let too_many = |scope: &str| {
             let detail = format!(
-                "too many commands, shells, logs and copies are open in {place}; end one and try again"
+                "too many commands, shells, logs and copies are open in {scope}; end one and try again"
             );
             Problem::new(ProblemCode::EngineFailed, detail)
         };
@@ -57,16 +57,16 @@ mod tests {
     #[test]
     fn customers_leave_sessions_in_each_server_and_on_the_host() {
         let sessions = CustomerSessions::default();
-        let mut held = Vec::new();
+        let mut permits = Vec::new();
         let mut fill = |server: u8, customer: &str| {
-            let before = held.len();
+            let before = permits.len();
             let admit = || {
                 sessions
                     .admit(ServerId::new([server; 16]), customer.to_owned())
                     .ok()
             };
-            held.extend(std::iter::from_fn(admit));
-            held.len() - before
+            permits.extend(std::iter::from_fn(admit));
+            permits.len() - before
         };
         assert_eq!(
             [

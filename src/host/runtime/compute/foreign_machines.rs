@@ -25,9 +25,10 @@ impl EngineHost {
             // A proxy may delay each answer, on Linux by up to 0.8 s. The rate limit for ARP makes
             // a probe of the four control addresses last longer than that.
             let controls = self.host.views().compute.control_addresses(&network);
-            let of_controls = self.probe(&network, controls).await?;
+            let control_answers = self.probe(&network, controls).await?;
             let compute = &self.host.views().compute;
-            answers.retain(|answer| !compute.is_answer_of_proxy(&network, *answer, &of_controls));
+            answers
+                .retain(|answer| !compute.is_answer_of_proxy(&network, *answer, &control_answers));
         }
         Ok(answers)
     }

@@ -178,7 +178,7 @@ impl EngineHost {
         &self,
         engine_request: EngineRequest,
     ) -> Result<EngineResponse, Problem> {
-        let late = || {
+        let timeout_problem = || {
             Problem::new(
                 ProblemCode::EnginesUnreachable,
                 "the engine service does not answer in time",
@@ -186,7 +186,7 @@ impl EngineHost {
         };
         timeout(ENGINE_QUERY_TIMEOUT, self.client.execute(engine_request))
             .await
-            .unwrap_or_else(|_| Err(late()))
+            .unwrap_or_else(|_| Err(timeout_problem()))
     }
 
     /// Runs a health check on one of this host's servers.
@@ -381,7 +381,7 @@ impl EngineHost {
                     .report_lost_snapshots(offered.epoch_token.server)
                     .await?;
                 let views = host.views();
-                let wanted = servers::expected_transfer(
+                let expected = servers::expected_transfer(
                     &views.compute,
                     from,
                     offered.task,
@@ -389,19 +389,20 @@ impl EngineHost {
                 );
                 // Ignore the expected base snapshot: it changes if recovery points were removed
                 // meanwhile.
-                let wanted = wanted.map(|wanted| TransferRequest {
+                let expected = expected.map(|expected| TransferRequest {
                     expected_base: offered.expected_base,
-                    ..wanted
+                    ..expected
                 });
                 let priority = servers::priority_of(&views.compute, offered.task);
-                let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
+                let is_expected =
+                    offered.to_host == host.identity.host && expected == Some(offered);
                 let refused = || {
                     Problem::new(
                         ProblemCode::Fenced,
                         "the target's log has no such transfer any more",
                     )
                 };
-                is_wanted.then_some(priority).ok_or_else(refused)
+                is_expected.then_some(priority).ok_or_else(refused)
             }
         };
         if let Err(problem) = streams::receive(&self.client, stream, admit).await {
@@ -447,16 +448,16 @@ impl EngineHost {
         from: HostId,
         request: &[u8],
     ) -> Option<Result<Bytes, String>> {
-        let question = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
-        let only_senses = self.is_sensor_only(from);
-        Some(match question {
+        let peer_request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
+        let is_sensor_only = self.is_sensor_only(from);
+        Some(match peer_request {
             Ok(
                 PeerEngineRequest::Measure(_)
                 | PeerEngineRequest::StoredServers(_)
                 | PeerEngineRequest::TestCall(_)
                 | PeerEngineRequest::ForeignMachines(..),
-            ) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
-            Ok(question) => self.handle_request(from, question).await,
+            ) if is_sensor_only => Err(Rejection::SensorOnly { host: from }.to_string()),
+            Ok(peer_request) => self.handle_request(from, peer_request).await,
             Err(_) => Err("this version does not know the question".to_owned()),
         })
     }
@@ -464,9 +465,9 @@ impl EngineHost {
     async fn handle_request(
         &self,
         from: HostId,
-        question: PeerEngineRequest,
+        request: PeerEngineRequest,
     ) -> Result<Bytes, String> {
-        let json = match question {
+        let json = match request {
             PeerEngineRequest::Progress => {
                 serde_json::to_vec(&Vec::from_iter(self.progress().clone()))
             }
@@ -526,36 +527,38 @@ impl EngineHost {
     pub(super) async fn request_from_host<T: DeserializeOwned>(
         &self,
         host: HostId,
-        question: PeerEngineRequest,
+        peer_request: PeerEngineRequest,
     ) -> Result<T, String> {
         let answer = if host == self.local_host_id() {
-            self.handle_request(host, question).await?
+            self.handle_request(host, peer_request).await?
         } else {
-            let asking = async {
-                let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&question)?].concat();
+            let exchange = async {
+                let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&peer_request)?].concat();
                 anyhow::Ok(self.connect(host).await?.owner(request.into()).await?)
             };
-            asking.await.map_err(|error| format!("{error:#}"))?
+            exchange.await.map_err(|error| format!("{error:#}"))?
         };
         serde_json::from_slice(&answer).map_err(|error| error.to_string())
     }
 
     pub(super) async fn stored_servers_of(
         &self,
-        place: PoolRef,
+        pool_ref: PoolRef,
     ) -> Result<Vec<StoredServer>, Problem> {
-        let asking =
-            self.request_from_host(place.host, PeerEngineRequest::StoredServers(place.pool));
-        let answer = timeout(STORED_SERVERS_TIMEOUT, asking)
+        let request = self.request_from_host(
+            pool_ref.host,
+            PeerEngineRequest::StoredServers(pool_ref.pool),
+        );
+        let answer = timeout(STORED_SERVERS_TIMEOUT, request)
             .await
             .unwrap_or_else(|_| Err("it does not answer in time".to_owned()));
-        let lost = |why| {
+        let unreachable_problem = |why| {
             Problem::new(
                 ProblemCode::TargetUnreachable,
-                format!("host {}: {why}", self.host_name(place.host)),
+                format!("host {}: {why}", self.host_name(pool_ref.host)),
             )
         };
-        let answer: Result<EngineResponse, Problem> = answer.map_err(lost)?;
+        let answer: Result<EngineResponse, Problem> = answer.map_err(unreachable_problem)?;
         Ok(
             if let EngineResponse::StoredServers(stored_servers) = answer? {
                 stored_servers
@@ -568,9 +571,9 @@ impl EngineHost {
     async fn fetch_live_data<T: DeserializeOwned>(
         &self,
         host: HostId,
-        question: PeerEngineRequest,
+        request: PeerEngineRequest,
     ) -> Option<T> {
-        timeout(LIVE_DATA_TIMEOUT, self.request_from_host(host, question))
+        timeout(LIVE_DATA_TIMEOUT, self.request_from_host(host, request))
             .await
             .ok()?
             .ok()
@@ -637,7 +640,7 @@ impl Engines for EngineHost {
         host: HostId,
         server: ServerId,
     ) -> BoxFuture<'_, Result<TestCall, Problem>> {
-        let lost = move |why| {
+        let unreachable_error = move |why| {
             Err(Problem::new(
                 ProblemCode::TargetUnreachable,
                 format!("host {}: {why}", self.host_name(host)),
@@ -645,7 +648,7 @@ impl Engines for EngineHost {
         };
         let answer = self.request_from_host(host, PeerEngineRequest::TestCall(server));
         answer
-            .map(move |answer| answer.unwrap_or_else(lost))
+            .map(move |answer| answer.unwrap_or_else(unreachable_error))
             .boxed()
     }
 
@@ -667,9 +670,9 @@ impl Engines for EngineHost {
         network: String,
         addresses: Vec<IpAddr>,
     ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>> {
-        let asking =
+        let request =
             self.request_from_host(host, PeerEngineRequest::ForeignMachines(network, addresses));
-        async move { timeout(PROBE_TIMEOUT, asking).await.ok()?.ok() }.boxed()
+        async move { timeout(PROBE_TIMEOUT, request).await.ok()?.ok() }.boxed()
     }
 
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {

@@ -31,7 +31,7 @@ impl EngineHost {
         let mut sources = Vec::from_iter(
             places
                 .into_iter()
-                .filter(|at| (at.host, &*at.pool) != (self.local_host_id(), pool)),
+                .filter(|source| (source.host, &*source.pool) != (self.local_host_id(), pool)),
         );
         let is_silent = |host| {
             self.host
@@ -40,7 +40,7 @@ impl EngineHost {
                 .get(host)
                 .is_none_or(|row| row.state != HostState::Active)
         };
-        sources.sort_by_key(|at| (at.host != self.local_host_id(), is_silent(at.host)));
+        sources.sort_by_key(|source| (source.host != self.local_host_id(), is_silent(source.host)));
         let mut result = Err(missing(format!(
             "no pool holds the image {} any more; remove it and add it again",
             image.name

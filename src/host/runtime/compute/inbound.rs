@@ -31,17 +31,17 @@ impl EngineHost {
         )
     }
 
-    fn seen_phones(&self, server: &[IpAddr], now: Timestamp) -> SeenPhones {
+    fn seen_phones(&self, server_addresses: &[IpAddr], now: Timestamp) -> SeenPhones {
         let Some(sensors) = self.sensors.get() else {
             return SeenPhones::default();
         };
         let registered = sensors
-            .phones(server, now)
+            .phones(server_addresses, now)
             .into_iter()
             .filter(|phone| now < phone.until);
         SeenPhones {
             addresses: registered.map(|phone| phone.address.ip()).collect(),
-            is_complete: sensors.summary(server, now).phones.is_some(),
+            is_complete: sensors.summary(server_addresses, now).phones.is_some(),
         }
     }
 }

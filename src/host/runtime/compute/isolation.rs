@@ -47,9 +47,9 @@ impl BackgroundTask for IsolationTask {
             )
         };
         let now = host.clocks.now().monotonic;
-        let is_current = self
-            .answered
-            .is_some_and(|(known, at)| known == revision && now < at + POLL_INTERVAL);
+        let is_current = self.answered.is_some_and(|(answered_revision, at)| {
+            answered_revision == revision && now < at + POLL_INTERVAL
+        });
         if has_service && !is_current {
             if let Err(problem) = self.isolate_and_report().await {
                 return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
@@ -87,17 +87,17 @@ impl IsolationTask {
             self.guard(&isolation)
         };
         let answer = self.engines.query(EngineRequest::Isolate(isolation)).await;
-        let unguarded =
+        let describe_failure =
             |problem| format!("guests may reach the hosts and other customers: {problem}");
-        let EngineResponse::Filtered(found) = answer.map_err(unguarded)? else {
+        let EngineResponse::Filtered(filter_reports) = answer.map_err(describe_failure)? else {
             return Ok(());
         };
         let answer = self.engines.query(EngineRequest::Guard(guard)).await;
-        let EngineResponse::Filtered(guarded) = answer.map_err(unguarded)? else {
+        let EngineResponse::Filtered(guard_reports) = answer.map_err(describe_failure)? else {
             return Ok(());
         };
-        self.warn_of_foreign_servers(&guarded);
-        let changes = self.new_findings(&guarded, &found);
+        self.warn_of_foreign_servers(&guard_reports);
+        let changes = self.new_findings(&guard_reports, &filter_reports);
         if changes.is_empty() {
             Ok(())
         } else {
@@ -113,19 +113,19 @@ impl IsolationTask {
         if !host.views().compute.needs_public_addresses() {
             return Ok(());
         }
-        let all = devices()
+        let device_addresses = devices()
             .map_err(|error| error.to_string())?
             .into_iter()
             .flat_map(|device| device.addresses);
-        let public = all
+        let public = device_addresses
             .filter(|address| is_routable(*address) && !FurtherAddresses::Private.allows(*address));
-        let found = Vec::from_iter(
+        let public_addresses = Vec::from_iter(
             BTreeSet::from_iter(public)
                 .into_iter()
                 .take(PublicAddressesFound::MAX),
         );
-        let is_known =
-            host.views().compute.public_addresses(host.identity.host) == Some(found.as_slice());
+        let is_recorded = host.views().compute.public_addresses(host.identity.host)
+            == Some(public_addresses.as_slice());
         let is_awaited = has_service
             && host
                 .views()
@@ -136,12 +136,12 @@ impl IsolationTask {
         } else {
             None
         };
-        if is_known && in_use.is_none() {
+        if is_recorded && in_use.is_none() {
             return Ok(());
         }
         self.engines
             .report(Report::PublicAddresses {
-                addresses: found,
+                addresses: public_addresses,
                 services_in_use: in_use,
             })
             .await
@@ -175,23 +175,23 @@ impl IsolationTask {
 
     fn guard(&self, isolation: &Isolation) -> Guard {
         let views = self.engines.host.views();
-        let hosts = Guard {
+        let base_guard = Guard {
             hosts: isolation.hosts.clone(),
             console_ports: isolation.console_ports.clone(),
             hep_port: self.engines.hep_port,
             sip_ports: views.settings.current().sip_ports.clone(),
             ..Guard::default()
         };
-        guard(&views.compute, hosts)
+        guard(&views.compute, base_guard)
     }
 
     /// Logs a warning for packets dropped from other hosts' servers. Only a server's own host
     /// reports its packets, and it cannot see what another host drops.
-    fn warn_of_foreign_servers(&mut self, found: &[FilterReport]) {
+    fn warn_of_foreign_servers(&mut self, reports: &[FilterReport]) {
         let host = &self.engines.host;
         let compute = &host.views().compute;
         let mut dropped = BTreeSet::new();
-        for report in found {
+        for report in reports {
             let foreign = compute
                 .server(report.server)
                 .filter(|server| server.place.host != host.identity.host);
@@ -240,8 +240,8 @@ impl IsolationTask {
     /// Finds this host's servers whose list of filtered packets must be updated in the log.
     fn new_findings(
         &self,
-        guarded: &[FilterReport],
-        found: &[FilterReport],
+        guard_reports: &[FilterReport],
+        filter_reports: &[FilterReport],
     ) -> Vec<(ServerId, Vec<Filtered>)> {
         let host = &self.engines.host;
         let now = self.engines.host.clocks.now().wall;
@@ -250,12 +250,12 @@ impl IsolationTask {
             .servers()
             .filter(|server| server.place.host == host.identity.host);
         let packets_of = |server: ServerId| {
-            let reports = guarded
+            let reports = guard_reports
                 .iter()
-                .chain(found)
+                .chain(filter_reports)
                 .filter(|report| report.server == server);
-            let all = reports.flat_map(|report| report.packets.iter().copied());
-            Vec::from_iter(BTreeSet::from_iter(all.take(PacketsFiltered::MAX)))
+            let packets = reports.flat_map(|report| report.packets.iter().copied());
+            Vec::from_iter(BTreeSet::from_iter(packets.take(PacketsFiltered::MAX)))
         };
         local_servers
             .map(|server| (server.id, packets_of(server.id)))

@@ -28,24 +28,24 @@ impl EngineHost {
     /// Gets a long lease, or stops the servers if the machine shuts down, and reports that to the
     /// cluster. A cluster without replicated servers needs none of this.
     pub(crate) async fn leave(&self) {
-        let is_of_use = self.reconcile(|reconciler, at, _| {
+        let has_leased_servers = self.reconcile(|reconciler, context, _| {
             reconciler.stop();
-            let is_known = at.compute.host(self.local_host_id()).is_some();
+            let is_known = context.compute.host(self.local_host_id()).is_some();
             is_known
-                && at
+                && context
                     .compute
                     .servers()
-                    .any(|server| at.compute.is_leased(server))
+                    .any(|server| context.compute.is_leased(server))
         });
-        if !is_of_use {
+        if !has_leased_servers {
             return;
         }
-        let has_leases = self.reconcile(|_, at, _| {
-            let mut local_servers = at
+        let has_leases = self.reconcile(|_, context, _| {
+            let mut local_servers = context
                 .compute
                 .servers()
                 .filter(|server| server.place.host == self.local_host_id());
-            local_servers.any(|server| server.is_on && at.compute.is_leased(server))
+            local_servers.any(|server| server.is_on && context.compute.is_leased(server))
         });
         let is_answering =
             timeout(ENGINE_TIMEOUT, self.reach_engine_service(has_leases)).await == Ok(true);
@@ -126,9 +126,9 @@ impl EngineHost {
             return false;
         }
         self.apply_result(|reconciler, _, _| reconciler.copy_last_writes());
-        let is_asked =
+        let is_requested =
             self.report(Report::LastCopies).await.is_ok() && self.host.confirm().await.is_some();
-        while is_asked && self.host.leader().is_some() {
+        while is_requested && self.host.leader().is_some() {
             if !self
                 .host
                 .views()
@@ -146,10 +146,12 @@ impl EngineHost {
     /// frees their servers from leases. The wait also lets hosts that stop at the same time commit
     /// their entries.
     async fn await_other_hosts(&self) {
-        let this = self.local_host_id();
-        let known = *self.host.state.applied.borrow();
+        let local_host = self.local_host_id();
+        let local_applied = *self.host.state.applied.borrow();
         let is_behind = |other: &HostOverview| {
-            other.host != this && other.unknown_since.is_none() && other.applied < known
+            other.host != local_host
+                && other.unknown_since.is_none()
+                && other.applied < local_applied
         };
         loop {
             sleep(LINGER.1).await;

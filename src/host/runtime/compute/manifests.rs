@@ -49,8 +49,9 @@ impl ManifestTask {
     fn plan(&self, manifests: Manifests<'_>) -> (Written, Vec<(String, Manifest)>) {
         let host = self.engines.local_host_id();
         let mut wanted = Written::default();
-        let mut lacking = Vec::new();
+        let mut unsent = Vec::new();
         let mut is_new = |point, pool: &String| {
+            // `&` instead of `&&`: the point is added to `wanted` even if it was sent before.
             let key = (point, pool.clone());
             !self.written.points.contains(&key) & wanted.points.insert(key)
         };
@@ -59,23 +60,23 @@ impl ManifestTask {
             .points_in_pools()
             .filter(|point| point.place.host == host)
         {
-            lacking.extend(
+            unsent.extend(
                 is_new(point.id, &point.place.pool)
                     .then(|| (point.place.pool.clone(), manifests.of_point(point))),
             );
         }
-        let coming = manifests.of_copies_to(host);
-        lacking
-            .extend(coming.filter(|(pool, manifest)| {
+        let incoming_copies = manifests.of_copies_to(host);
+        unsent
+            .extend(incoming_copies.filter(|(pool, manifest)| {
                 manifest.point.is_some_and(|point| is_new(point, pool))
             }));
         for volume in manifests.of_volumes_on(host) {
             if self.written.volumes.get(&volume.2.id) != Some(&volume) {
-                lacking.push((volume.0.clone(), volume.2.clone()));
+                unsent.push((volume.0.clone(), volume.2.clone()));
             }
             wanted.volumes.insert(volume.2.id, volume);
         }
-        (wanted, lacking)
+        (wanted, unsent)
     }
 }
 
@@ -92,7 +93,7 @@ impl BackgroundTask for ManifestTask {
             self.revision = None;
             self.begun_at = now;
         }
-        let (revision, (wanted, lacking)) = {
+        let (revision, (wanted, unsent)) = {
             let compute = &host.views().compute;
             // Another alert reports an engine service that does not answer.
             if self.revision == Some(compute.revision())
@@ -109,8 +110,8 @@ impl BackgroundTask for ManifestTask {
             )
         };
         let mut failure = None;
-        for some in lacking.chunks(MAX_MANIFESTS_AT_ONCE) {
-            let request = EngineRequest::Archive(ArchiveRequest::Describe(some.to_vec()));
+        for batch in unsent.chunks(MAX_MANIFESTS_AT_ONCE) {
+            let request = EngineRequest::Archive(ArchiveRequest::Describe(batch.to_vec()));
             failure = self.engines.query(request).await.err().or(failure);
         }
         if let Some(problem) = failure {

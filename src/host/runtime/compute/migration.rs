@@ -97,7 +97,7 @@ impl EngineHost {
         report: impl Fn(Progress),
     ) -> Result<(), Problem> {
         let hardware = self.hardware_of(machine).await?;
-        let total = hardware
+        let total_bytes = hardware
             .data_bytes
             .saturating_add(hardware.definition.memory_bytes);
         let receive =
@@ -111,7 +111,7 @@ impl EngineHost {
             done_bytes += bytes;
             report(Progress {
                 done_bytes,
-                total_bytes: Some(total.max(done_bytes)),
+                total_bytes: Some(total_bytes.max(done_bytes)),
                 ..Progress::default()
             });
         };
@@ -151,13 +151,13 @@ impl EngineHost {
             .compute
             .open_tasks()
             .filter(|task| task.step() == Some(Step::Migrate) && task.host() == to);
-        let is_wanted = moves.any(|task| {
+        let is_in_log = moves.any(|task| {
             task.server().map(|server| EpochToken {
                 server,
                 epoch: task.epoch,
             }) == Some(epoch_token)
         });
-        is_wanted.then_some(()).ok_or_else(refused)
+        is_in_log.then_some(()).ok_or_else(refused)
     }
 }
 
@@ -165,13 +165,14 @@ impl EngineHost {
 async fn forward(
     from: &mut Receiver<Frame>,
     to: &Sender<Frame>,
-    mut count: impl FnMut(u64),
+    mut count_bytes: impl FnMut(u64),
 ) -> Result<(), Problem> {
     loop {
         match from.recv().await {
             Some(Frame::Data(bytes)) => {
-                count(bytes.len() as u64);
-                let _its_last_frame_says_why = to.send(Frame::Data(bytes)).await;
+                count_bytes(bytes.len() as u64);
+                // If the send fails, the receiver's last frame says why.
+                let _ = to.send(Frame::Data(bytes)).await;
             }
             Some(Frame::Exit(_)) => return Ok(()),
             Some(Frame::Failed(problem)) => return Err(problem),

@@ -31,13 +31,13 @@ impl BackgroundTask for LostSnapshotCheckTask {
     const NAME: &'static str = "point_inventory";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let this = self.0.local_host_id();
+        let local_host = self.0.local_host_id();
         let servers: BTreeSet<ServerId> = {
             let views = self.0.host.views();
             views
                 .compute
                 .points_in_pools()
-                .filter(|point| point.place.host == this)
+                .filter(|point| point.place.host == local_host)
                 .map(|point| point.server)
                 .collect()
         };
@@ -129,7 +129,7 @@ impl EngineHost {
     /// unreadable pool reports nothing. The log is read before the pool, so a snapshot that has
     /// just arrived is never reported as lost. Fails if the cluster has not taken the report.
     pub(super) async fn report_lost_snapshots(&self, server: ServerId) -> Result<(), Problem> {
-        let mut named = BTreeMap::<String, Vec<RecoveryPointId>>::new();
+        let mut points_by_pool = BTreeMap::<String, Vec<RecoveryPointId>>::new();
         {
             let compute = &self.host.views().compute;
             let local_points = compute
@@ -138,13 +138,13 @@ impl EngineHost {
                 .filter(|point| point.place.host == self.local_host_id())
                 .filter(|point| compute.repository_of(point).is_none());
             for point in local_points {
-                named
+                points_by_pool
                     .entry(point.place.pool.clone())
                     .or_default()
                     .push(point.id);
             }
         }
-        for (pool, points) in named {
+        for (pool, points) in points_by_pool {
             // Check twice: a listing made while ZFS renames a dataset can miss a snapshot.
             let points = self
                 .missing_snapshots(
@@ -180,7 +180,7 @@ impl EngineHost {
         if points.is_empty() {
             return points;
         }
-        let Ok(EngineResponse::Points(found)) = self
+        let Ok(EngineResponse::Points(existing)) = self
             .query(EngineRequest::Points {
                 server,
                 pool: pool.to_owned(),
@@ -189,7 +189,7 @@ impl EngineHost {
         else {
             return Vec::new();
         };
-        points.retain(|point| !found.contains(point));
+        points.retain(|point| !existing.contains(point));
         points
     }
 }

@@ -68,10 +68,10 @@ impl EngineHost {
         mut answer: impl FnMut(&mut Reconciler) -> Option<T>,
     ) -> T {
         let mut results = self.results.subscribe();
-        let mut first = None;
-        self.apply_result(|reconciler, _, _| first = answer(reconciler));
+        let mut first_answer = None;
+        self.apply_result(|reconciler, _, _| first_answer = answer(reconciler));
         loop {
-            if let Some(answer) = first
+            if let Some(answer) = first_answer
                 .take()
                 .or_else(|| self.reconcile(|reconciler, _, _| answer(reconciler)))
             {
@@ -123,15 +123,15 @@ impl BackgroundTask for ReconcilerTask {
             .overview()
             .as_ref()
             .is_some_and(|overview| overview.is_removed);
-        let (effects, rest) = self.engines.reconcile(|reconciler, at, effects| {
+        let (effects, sleep_time) = self.engines.reconcile(|reconciler, context, effects| {
             if is_removed {
                 reconciler.removed();
             }
-            reconciler.advance(at, effects);
-            let rest = reconciler
+            reconciler.advance(context, effects);
+            let sleep_time = reconciler
                 .next_time()
-                .map_or(LONGEST_REST, |next| next.saturating_sub(at.now));
-            (std::mem::take(effects), rest.min(LONGEST_REST))
+                .map_or(LONGEST_REST, |next| next.saturating_sub(context.now));
+            (std::mem::take(effects), sleep_time.min(LONGEST_REST))
         });
         self.running.retain(|_, action| !action.is_finished());
         for effect in effects {
@@ -145,14 +145,14 @@ impl BackgroundTask for ReconcilerTask {
         self.engines.progress().retain(|task, _| is_at_step(*task));
         // The pause limits the runs while the log advances thousands of times a second. A result
         // does not wait for it.
-        let log = async {
+        let log_advanced = async {
             sleep(Self::PAUSE).await;
             self.applied.changed().await
         };
         tokio::select! {
             _ = self.results.changed() => {}
-            _ = log => {}
-            () = sleep(rest) => {}
+            _ = log_advanced => {}
+            () = sleep(sleep_time) => {}
         }
         BackgroundTaskOutcome::ok(Next::After(Duration::ZERO))
     }
@@ -195,34 +195,34 @@ impl ReconcilerTask {
                 } else {
                     None
                 };
-                engines.apply_result(|reconciler, at, effects| {
-                    reconciler.observed(at, running.as_deref(), effects)
+                engines.apply_result(|reconciler, context, effects| {
+                    reconciler.observed(context, running.as_deref(), effects)
                 });
             })),
             Effect::Confirm => drop(tokio::spawn(async move {
                 let is_confirmed = engines.host.confirm().await.is_some();
-                engines.apply_result(|reconciler, at, effects| {
-                    reconciler.leases.confirmed(at, is_confirmed, effects)
+                engines.apply_result(|reconciler, context, effects| {
+                    reconciler.leases.confirmed(context, is_confirmed, effects)
                 });
             })),
             Effect::Lease(request) => drop(tokio::spawn(async move {
                 let answer = engines.query(request).await;
-                engines.apply_result(|reconciler, at, effects| {
-                    reconciler.leases.granted(at, answer, effects)
+                engines.apply_result(|reconciler, context, effects| {
+                    reconciler.leases.granted(context, answer, effects)
                 });
             })),
             Effect::AskSite(site) => drop(tokio::spawn(async move {
                 let answer =
                     tokio::time::timeout(SITE_TIMEOUT, engines.servers_at_site(&site)).await;
                 let taken_over = answer.unwrap_or_default();
-                engines.apply_result(|reconciler, at, _| {
-                    reconciler.site_answered(at, &site, taken_over)
+                engines.apply_result(|reconciler, context, _| {
+                    reconciler.site_answered(context, &site, taken_over)
                 });
             })),
-            Effect::AskStandbys(seconds, asked) => drop(tokio::spawn(async move {
-                let promised = engines.ask_for_promises(seconds, asked).await;
-                engines.apply_result(|reconciler, at, effects| {
-                    reconciler.leases.promised(at, &promised, effects)
+            Effect::AskStandbys(seconds, requested) => drop(tokio::spawn(async move {
+                let promised = engines.ask_for_promises(seconds, requested).await;
+                engines.apply_result(|reconciler, context, effects| {
+                    reconciler.leases.promised(context, &promised, effects)
                 });
             })),
             // A report that is lost is made again after the next renewal.

@@ -55,16 +55,16 @@ impl EngineHost {
             return Ok(());
         };
         let fetcher = Fetcher::new(self.outside.clone(), self.host.hosts_addresses());
-        let refused = |code, why: &dyn std::fmt::Display| {
+        let refusal = |code, why: &dyn std::fmt::Display| {
             Problem::new(code, format!("the repository {location}: {why}"))
         };
         match timeout(RESOLVE_TIMEOUT, fetcher.check_server(server, is_encrypted)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(reason @ actuators::fetch::Reason::Name(_))) => {
-                Err(refused(ProblemCode::TargetUnreachable, &reason))
+                Err(refusal(ProblemCode::TargetUnreachable, &reason))
             }
-            Ok(Err(reason)) => Err(refused(ProblemCode::Invalid, &reason)),
-            Err(_) => Err(refused(
+            Ok(Err(reason)) => Err(refusal(ProblemCode::Invalid, &reason)),
+            Err(_) => Err(refusal(
                 ProblemCode::TargetUnreachable,
                 &"its name does not resolve in time",
             )),
@@ -78,13 +78,13 @@ impl EngineHost {
             .compute
             .repository(dataset)
             .map(|state| state.repository.clone());
-        let gone = || {
+        let no_repository = || {
             Problem::new(
                 ProblemCode::Missing,
                 format!("the dataset {dataset} has no repository"),
             )
         };
-        let repository = repository.ok_or_else(gone)?;
+        let repository = repository.ok_or_else(no_repository)?;
         self.check_address_of(&repository.location).await?;
         let opened = self
             .secrets
@@ -152,12 +152,12 @@ impl EngineHost {
             )
         };
         if refuses_removal || keeps_expired || integrity.is_some() {
-            let found = RepositoryExamined {
+            let examined = RepositoryExamined {
                 dataset: dataset.clone(),
                 refuses_removal,
                 integrity,
             };
-            self.report_remote(RemoteReport::Examined(found)).await?;
+            self.report_remote(RemoteReport::Examined(examined)).await?;
         }
         self.report_backups(dataset, stored).await?;
         match problem {
@@ -172,7 +172,7 @@ impl EngineHost {
         dataset: String,
         stored: &[StoredBackup],
     ) -> Result<(), Problem> {
-        let known: BTreeSet<_> = {
+        let in_log: BTreeSet<_> = {
             let compute = &self.host.views().compute;
             let in_repository = compute
                 .points()
@@ -184,33 +184,34 @@ impl EngineHost {
                 compute: &self.host.views().compute,
                 cluster: self.host.identity.cluster,
             };
-            let copy = |backup: &StoredBackup| {
+            let to_found_point = |backup: &StoredBackup| {
                 Some(FoundRecoveryPoint {
                     spec: manifests.spec_in(&backup.manifest),
                     ..found_copy(&backup.manifest, backup.bytes)?
                 })
             };
-            Vec::from_iter(stored.iter().filter_map(copy))
+            Vec::from_iter(stored.iter().filter_map(to_found_point))
         };
-        let there = BTreeSet::from_iter(found.iter().map(|copy| copy.point));
-        let new = Vec::from_iter(
+        let in_repository_now =
+            BTreeSet::from_iter(found.iter().map(|to_found_point| to_found_point.point));
+        let unrecorded = Vec::from_iter(
             found
                 .into_iter()
-                .filter(|copy| !known.contains(&copy.point)),
+                .filter(|to_found_point| !in_log.contains(&to_found_point.point)),
         );
-        for some in new.chunks(FoundRecoveryPoint::MAX) {
+        for batch in unrecorded.chunks(FoundRecoveryPoint::MAX) {
             self.report_remote(RemoteReport::Found {
                 dataset: dataset.clone(),
-                backups: some.to_vec(),
+                backups: batch.to_vec(),
             })
             .await?;
         }
-        for some in
-            Vec::from_iter(known.difference(&there).copied()).chunks(FoundRecoveryPoint::MAX)
+        for batch in Vec::from_iter(in_log.difference(&in_repository_now).copied())
+            .chunks(FoundRecoveryPoint::MAX)
         {
             self.report_remote(RemoteReport::Missing {
                 dataset: dataset.clone(),
-                backups: some.to_vec(),
+                backups: batch.to_vec(),
             })
             .await?;
         }

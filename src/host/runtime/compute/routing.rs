@@ -70,33 +70,36 @@ impl RoutingTask {
     /// Returns the routing to send, if it has changed or the next poll of the service is due.
     fn due(&mut self) -> Option<Routing> {
         let host = &self.engines.host;
-        let this = host.identity.host;
+        let local_host = host.identity.host;
         let now = host.clocks.now();
         let peers = host.peers();
-        let this_peer = host.address_of(this).map(|address| (this, address.ip()));
+        let local_peer = host
+            .address_of(local_host)
+            .map(|address| (local_host, address.ip()));
         let views = host.views();
-        views.compute.capabilities_of(this).ok()?;
-        let fresh = self
+        views.compute.capabilities_of(local_host).ok()?;
+        let recent_answer = self
             .answered
             .as_ref()
             .filter(|(last, at)| last.is_empty() || now.monotonic < *at + self.interval());
+        // Stores the current revision. Nothing is due if it is unchanged and the answer is recent.
         if std::mem::replace(&mut self.revision, views.compute.revision()) == self.revision
-            && fresh.is_some()
+            && recent_answer.is_some()
         {
             return None;
         }
         let peers = peers
             .into_iter()
             .map(|(peer, address)| (peer, address.ip()))
-            .chain(this_peer)
+            .chain(local_peer)
             .collect();
         let wanted = routing(
             &views.compute,
-            this,
-            Hosting::new(&views, now.wall).host_name(this),
+            local_host,
+            Hosting::new(&views, now.wall).host_name(local_host),
             peers,
         );
-        fresh
+        recent_answer
             .is_none_or(|(last, _)| *last != wanted)
             .then_some(wanted)
     }
@@ -105,15 +108,15 @@ impl RoutingTask {
         let host = Arc::clone(&self.engines.host);
         let now = host.clocks.now().monotonic;
         self.answered = Some((wanted.clone(), now));
-        let mut seen = match self.engines.query(EngineRequest::Route(wanted)).await {
-            Ok(EngineResponse::Routed(seen)) => *seen,
+        let mut state = match self.engines.query(EngineRequest::Route(wanted)).await {
+            Ok(EngineResponse::Routed(state)) => *state,
             other => return other.map(drop).map_err(|problem| problem.to_string()),
         };
-        let problem = seen.problem.take();
+        let problem = state.problem.take();
         let reports = {
             let compute = &host.views().compute;
-            seen.silent = self.lastingly_silent(compute, &seen.silent, now);
-            unrecorded_reports(compute, host.identity.host, seen)
+            state.silent = self.lastingly_silent(compute, &state.silent, now);
+            unrecorded_reports(compute, host.identity.host, state)
         };
         for report in reports {
             self.engines.report(report).await?;
@@ -133,7 +136,7 @@ impl RoutingTask {
         self.silent_since = answering
             .map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now)))
             .collect();
-        let is_known = |peer| {
+        let is_recorded = |peer| {
             compute
                 .fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer))
                 .is_some()
@@ -141,7 +144,7 @@ impl RoutingTask {
         let lasting = self
             .silent_since
             .iter()
-            .filter(|(peer, since)| **since + TUNNEL_TIMEOUT <= now || is_known(**peer));
+            .filter(|(peer, since)| **since + TUNNEL_TIMEOUT <= now || is_recorded(**peer));
         lasting.map(|(peer, _)| *peer).collect()
     }
 }

@@ -55,15 +55,16 @@ impl EngineHost {
         request: SessionRequest,
         is_provider: bool,
     ) -> Result<GuestSession, Problem> {
-        let lost = |why: &str| {
+        let unreachable_problem = |why: &str| {
             Problem::new(
                 ProblemCode::TargetUnreachable,
                 format!("host {} {why}", self.host_name(host)),
             )
         };
         let opening = async {
-            let interrupted =
-                lost("has lost the session; its engine service or the connection has ended");
+            let interrupted = unreachable_problem(
+                "has lost the session; its engine service or the connection has ended",
+            );
             if host == self.local_host_id() {
                 let permit = if is_provider {
                     None
@@ -85,7 +86,7 @@ impl EngineHost {
         };
         timeout(OPEN_TIMEOUT, opening)
             .await
-            .unwrap_or_else(|_| Err(lost("does not answer in time")))
+            .unwrap_or_else(|_| Err(unreachable_problem("does not answer in time")))
     }
 
     /// Connects another host to this host's engine service, until one of them ends the session.
@@ -156,7 +157,7 @@ impl EngineHost {
         };
         let customer = {
             let views = self.host.views();
-            let saved = || {
+            let backup_profile = || {
                 views
                     .compute
                     .points_of(server_id)
@@ -167,7 +168,7 @@ impl EngineHost {
                 .compute
                 .server(server_id)
                 .map(|server| &server.profile)
-                .or_else(saved);
+                .or_else(backup_profile);
             profile
                 .map(|profile| profile.customer.clone())
                 .filter(|customer| customer != SYSTEM)

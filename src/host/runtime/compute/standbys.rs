@@ -25,17 +25,17 @@ impl EngineHost {
         let (heard, rest): (Vec<_>, Vec<_>) =
             others.partition(|overview| overview.last_heard.is_some_and(|age| age < limit));
         [heard, rest]
-            .map(|all| all.into_iter().map(|overview| overview.host).collect())
+            .map(|hosts| hosts.into_iter().map(|overview| overview.host).collect())
             .into()
     }
 
     /// Returns the servers that a standby lists in its answer; none if it does not answer in time.
-    async fn ask_standby(&self, host: HostId, question: PeerEngineRequest) -> Vec<ServerId> {
-        let answer = timeout(STANDBY_TIMEOUT, self.request_from_host(host, question)).await;
+    async fn ask_standby(&self, host: HostId, request: PeerEngineRequest) -> Vec<ServerId> {
+        let answer = timeout(STANDBY_TIMEOUT, self.request_from_host(host, request)).await;
         answer.ok().and_then(Result::ok).unwrap_or_default()
     }
 
-    pub(super) async fn ask_for_promises(&self, seconds: u32, asked: Promised) -> Promised {
+    pub(super) async fn ask_for_promises(&self, seconds: u32, requested: Promised) -> Promised {
         let ask = async |(host, servers)| {
             (
                 host,
@@ -43,7 +43,7 @@ impl EngineHost {
                     .await,
             )
         };
-        join_all(asked.into_iter().map(ask))
+        join_all(requested.into_iter().map(ask))
             .await
             .into_iter()
             .collect()
@@ -55,7 +55,7 @@ impl EngineHost {
             .query(EngineRequest::Alone(AloneRequest::Borrowed))
             .await
         {
-            Ok(EngineResponse::Borrowed(all)) => all
+            Ok(EngineResponse::Borrowed(borrowed)) => borrowed
                 .into_iter()
                 .map(|startable| startable.epoch_token.server)
                 .collect(),

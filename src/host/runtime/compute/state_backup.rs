@@ -60,18 +60,20 @@ impl StateBackupTask {
         host.confirm()
             .await
             .context("the cluster has no leader now")?;
-        let wanted = {
+        let key_ids = {
             let views = host.views();
             let repositories = views
                 .compute
                 .repositories()
                 .map(|(_, repository)| repository.repository.secrets.key);
-            let others = repositories.chain(views.compute.acme().map(|account| account.key.key));
-            let urls = projections::decide::keys_of_urls(views.settings.current(), &views.feeds);
+            let other_keys =
+                repositories.chain(views.compute.acme().map(|account| account.key.key));
+            let url_keys =
+                projections::decide::keys_of_urls(views.settings.current(), &views.feeds);
             &(&views.accounts.secret_keys() | &views.mail.secret_keys())
-                | &others.chain(urls).collect()
+                | &other_keys.chain(url_keys).collect()
         };
-        let keys = self.vault.keys(wanted).await?;
+        let keys = self.vault.keys(key_ids).await?;
         tokio::task::spawn_blocking(move || {
             State {
                 keys,
@@ -137,14 +139,14 @@ impl StateBackupTask {
     }
 
     async fn back_up(&self, datasets: &[String]) -> anyhow::Result<()> {
-        let before = Vec::from_iter(datasets.iter().map(|dataset| self.tidied_at(dataset)));
+        let tidy_times = Vec::from_iter(datasets.iter().map(|dataset| self.tidied_at(dataset)));
         let bytes = self.collect().await?;
         let mut result = Ok(());
-        for (dataset, tidied_at) in datasets.iter().zip(before) {
-            let silent = || Problem::new(ProblemCode::CopyTimeout, "no answer in an hour");
+        for (dataset, tidied_at) in datasets.iter().zip(tidy_times) {
+            let timeout_problem = || Problem::new(ProblemCode::CopyTimeout, "no answer in an hour");
             let mut stored = timeout(STORE_TIMEOUT, self.store(dataset, &bytes))
                 .await
-                .unwrap_or_else(|_| Err(silent()));
+                .unwrap_or_else(|_| Err(timeout_problem()));
             // After a run that has ended meanwhile, the state stays due.
             if stored.is_ok() && self.tidied_at(dataset) == tidied_at {
                 stored = self
@@ -163,7 +165,7 @@ fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
     let saved_at = host.clocks.now().wall;
     let views = host.views();
     let applied = views.applied();
-    let countries = views
+    let geo_database = views
         .settings
         .current()
         .geo_database
@@ -179,15 +181,15 @@ fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
         host.identity.cluster,
         applied,
     )?;
-    let mut taken = Ok(());
+    let mut collect_result = Ok(());
     log.each_of_kinds(Collector::needs, |_, envelope| {
-        if taken.is_ok() {
-            taken = collector.take(envelope);
+        if collect_result.is_ok() {
+            collect_result = collector.take(envelope);
         }
     })?;
-    taken.context("encode an audit record")?;
+    collect_result.context("encode an audit record")?;
     let events = collector.finish();
-    let files = countries
+    let files = geo_database
         .into_iter()
         .map(|digest| files.get(digest))
         .collect::<Result<_, _>>()?;
@@ -206,11 +208,12 @@ impl BackgroundTask for StateBackupTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let due = self.due_datasets();
-        match if due.is_empty() {
+        let result = if due.is_empty() {
             Ok(())
         } else {
             self.back_up(&due).await
-        } {
+        };
+        match result {
             Ok(()) => BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL)),
             Err(error) => {
                 BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"))

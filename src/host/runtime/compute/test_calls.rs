@@ -75,15 +75,15 @@ impl EngineHost {
             let server = compute
                 .server(id)
                 .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
-            if let Some(missing) = compute.why_no_test_call(server) {
-                return Err(Problem::new(ProblemCode::Invalid, missing));
+            if let Some(reason) = compute.why_no_test_call(server) {
+                return Err(Problem::new(ProblemCode::Invalid, reason));
             }
             (
                 compute.test_call_port(server),
                 compute.test_calls(id).setting.clone(),
             )
         };
-        let TestCallSetting::Account(given) = setting else {
+        let TestCallSetting::Account(configured) = setting else {
             return Ok(TestCallOrder {
                 port,
                 account: None,
@@ -91,15 +91,15 @@ impl EngineHost {
         };
         let opened = self
             .secrets
-            .open(given.password, TEST_ACCOUNT_PASSWORD.to_owned())
+            .open(configured.password, TEST_ACCOUNT_PASSWORD.to_owned())
             .await;
         let password =
             opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
         let password = Password(String::from_utf8_lossy(&password).into_owned());
         let account = EchoAccount {
-            name: given.name,
+            name: configured.name,
             password,
-            echo_number: given.echo_number,
+            echo_number: configured.echo_number,
         };
         Ok(TestCallOrder {
             port,
@@ -129,10 +129,10 @@ impl EngineHost {
         task: Option<TaskId>,
         should_work: bool,
     ) {
-        let mut last = None;
+        let mut last_call = None;
         for attempt in 1..=ATTEMPTS {
             let is_final = match self.call_echo(server).await {
-                Ok(call) => last.insert(call).works() || !should_work,
+                Ok(call) => last_call.insert(call).works() || !should_work,
                 Err(problem)
                     if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) =>
                 {
@@ -148,7 +148,7 @@ impl EngineHost {
             }
             sleep(ATTEMPT_PAUSE).await;
         }
-        if let Some(call) = last {
+        if let Some(call) = last_call {
             self.report_test_call(Report::TestCall {
                 server,
                 occasion,

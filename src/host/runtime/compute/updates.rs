@@ -50,7 +50,8 @@ fn failed(detail: impl std::fmt::Display) -> Problem {
 /// Ends the session that watches a container's files, and returns whether none has changed. Any
 /// failure counts as a change.
 async fn is_unchanged(mut watch: GuestSession) -> bool {
-    let _its_last_frame_says_why = watch.input.send(Frame::End).await;
+    // If the send fails, the session's last frame says why.
+    let _ = watch.input.send(Frame::End).await;
     matches!(
         timeout(SEARCH_LIMIT, watch.output.recv()).await,
         Ok(Some(Frame::Exit(0)))
@@ -115,13 +116,13 @@ impl EngineHost {
             .secrets
             .open(update.command.words.clone(), UPDATE_COMMAND.to_owned())
             .await;
-        let words = serde_json::from_slice(&opened.map_err(failed)?)
+        let arguments = serde_json::from_slice(&opened.map_err(failed)?)
             .map_err(|_| failed("the command cannot be read"))?;
-        let answers = self.note_reply_before_update(
+        let has_answered = self.note_reply_before_update(
             task,
             self.check_health(update.server, update.probe.clone()).await,
         );
-        let before = serving(answers, &self.summary_of(&update));
+        let before = serving(has_answered, &self.summary_of(&update));
         let mut output = Vec::new();
         let mut silent_at = None;
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
@@ -131,7 +132,7 @@ impl EngineHost {
             .open_session_at(self.local_host_id(), SessionRequest::Changes(update.server))
             .await;
         let exit_code = tokio::select! {
-            ended = timeout(limit, self.execute(update.server, words, &mut output)) => ended.ok().transpose()?,
+            ended = timeout(limit, self.execute(update.server, arguments, &mut output)) => ended.ok().transpose()?,
             never = self.note_silence(&update, &mut silent_at) => match never {},
         };
         let has_changed_nothing = match (exit_code, watch) {
@@ -149,8 +150,8 @@ impl EngineHost {
             before,
             silent_at,
         });
-        let is_known = self.host.views().compute.knows_unchanged_updates();
-        Ok(if has_changed_nothing && is_known {
+        let cluster_knows_unchanged = self.host.views().compute.knows_unchanged_updates();
+        Ok(if has_changed_nothing && cluster_knows_unchanged {
             Output::Unchanged(run)
         } else {
             Output::Ran(run)
@@ -172,7 +173,8 @@ impl EngineHost {
         let mut session = self
             .open_session_at(self.local_host_id(), SessionRequest::Exec(server, exec))
             .await?;
-        let _its_last_frame_says_why = session.input.send(Frame::End).await;
+        // If the send fails, the session's last frame says why.
+        let _ = session.input.send(Frame::End).await;
         loop {
             match session
                 .output
@@ -211,7 +213,7 @@ impl EngineHost {
         let sealed = self
             .secrets
             .seal(
-                Some(output).filter(|items| !items.is_empty())?,
+                Some(output).filter(|bytes| !bytes.is_empty())?,
                 UPDATE_OUTPUT.to_owned(),
             )
             .await;

@@ -74,25 +74,25 @@ impl WatchTask {
         let now = since_boot();
         let compute = &self.engines.host.views().compute;
         compute.host(self.engines.local_host_id())?;
-        let (last, sent_at, _) = &self.sent;
-        let is_busy = last
+        let (last_orders, sent_at, _) = &self.sent;
+        let is_busy = last_orders
             .watched
             .iter()
             .any(|server| server.mode != WatchMode::Replace);
         let is_due = is_busy || *sent_at + QUIET_INTERVAL <= now;
-        let seen = (compute.revision(), unheard);
-        (is_due || seen != self.seen).then_some(())?;
-        let orders = self.watch.orders(compute, &seen.1, now);
-        self.seen = seen;
-        let is_needed = !orders.networks.is_empty() || !last.networks.is_empty();
-        (is_needed && (is_due || orders != *last)).then_some(orders)
+        let inputs = (compute.revision(), unheard);
+        (is_due || inputs != self.seen).then_some(())?;
+        let orders = self.watch.orders(compute, &inputs.1, now);
+        self.seen = inputs;
+        let is_needed = !orders.networks.is_empty() || !last_orders.networks.is_empty();
+        (is_needed && (is_due || orders != *last_orders)).then_some(orders)
     }
 
     async fn send(&mut self, orders: Orders) -> Result<(), String> {
         let Some(key) = self.key().await? else {
             return Ok(());
         };
-        let found = match self
+        let findings = match self
             .engines
             .query(EngineRequest::Watch(Orders {
                 key,
@@ -100,18 +100,18 @@ impl WatchTask {
             }))
             .await
         {
-            Ok(EngineResponse::Findings(found)) => Ok(found),
+            Ok(EngineResponse::Findings(findings)) => Ok(findings),
             // Another alert reports an engine service that is down.
             Err(problem) if problem.code != ProblemCode::EnginesUnreachable => Err(problem.detail),
             Ok(_) | Err(_) => Ok(Default::default()),
         };
         let reports = {
             let compute = &self.engines.host.views().compute;
-            let none = Default::default();
+            let no_findings = Default::default();
             self.watch.reports(
                 compute,
                 &orders,
-                found.as_ref().unwrap_or(&none),
+                findings.as_ref().unwrap_or(&no_findings),
                 since_boot(),
             )
         };
@@ -124,7 +124,7 @@ impl WatchTask {
             );
             drop(timeout(REPORT_TIMEOUT, reporting).await);
         }
-        found.map(drop)
+        findings.map(drop)
     }
 
     /// The cluster's fence key; `None` if it has none yet. The first key that a host proposes is

@@ -129,17 +129,20 @@ impl Allowed {
     fn when(
         &mut self,
         call: c_long,
-        all: impl IntoIterator<Item = Argument>,
+        comparisons: impl IntoIterator<Item = Argument>,
     ) -> anyhow::Result<()> {
-        let condition = |Argument(at, comparison, value)| {
+        let condition = |Argument(position, comparison, value)| {
             SeccompCondition::new(
-                at,
+                position,
                 SeccompCmpArgLen::Dword,
                 comparison,
                 value.cast_unsigned(),
             )
         };
-        let conditions = all.into_iter().map(condition).collect::<Result<_, _>>()?;
+        let conditions = comparisons
+            .into_iter()
+            .map(condition)
+            .collect::<Result<_, _>>()?;
         self.0
             .entry(call)
             .or_default()
@@ -147,11 +150,11 @@ impl Allowed {
         Ok(())
     }
 
-    /// Allows a call if its argument at position `at` has one of these values.
-    fn with(&mut self, call: c_long, at: u8, values: &[c_int]) -> anyhow::Result<()> {
+    /// Allows a call if its argument at `position` has one of these values.
+    fn with(&mut self, call: c_long, position: u8, values: &[c_int]) -> anyhow::Result<()> {
         values
             .iter()
-            .try_for_each(|value| self.when(call, [Argument(at, Eq, (*value).into())]))
+            .try_for_each(|value| self.when(call, [Argument(position, Eq, (*value).into())]))
     }
 }
 
@@ -206,7 +209,8 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
         Calls::Firewall => {
             allowed.always(&[NETWORK, FIREWALL]);
             allowed.with(SYS_socket, 0, &[AF_NETLINK])?;
-            // The C library needs such a socket to look up the index of a network device.
+            // The C library needs such a socket to look up the index of a network device. The mask
+            // 0xf selects the socket's type without its flags.
             let is_datagram = Argument(1, MaskedEq(0xf), SOCK_DGRAM.into());
             allowed.when(SYS_socket, [Argument(0, Eq, AF_UNIX.into()), is_datagram])?;
         }

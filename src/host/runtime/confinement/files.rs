@@ -57,7 +57,9 @@ pub(super) fn restrict(files: &Files) -> anyhow::Result<SandboxState> {
             ],
         ),
         Files::WriteOnlyIn(_) if !can_allow_moves() => return Ok(SandboxState::Unavailable),
-        Files::WriteOnlyIn(places) => (write | AccessFs::Execute, vec![(places.clone(), write)]),
+        Files::WriteOnlyIn(writable) => {
+            (write | AccessFs::Execute, vec![(writable.clone(), write)])
+        }
     };
     let mut ruleset = Ruleset::default().handle_access(handled)?.create()?;
     for (paths, access) in rules {
@@ -94,21 +96,22 @@ mod tests {
         fs::create_dir_all(&writable).unwrap();
         fs::write(&other, "a key").unwrap();
         let check = |files: Files, expected: [bool; 4]| {
-            let tried = || {
-                let guard = restrict(&files).unwrap();
+            let try_operations = || {
+                let sandbox = restrict(&files).unwrap();
                 let read = fs::read(&other);
                 let runs = Command::new("/bin/true").status();
                 let [inside, outside] =
                     [writable.join("new"), other.clone()].map(|path| fs::write(path, "a"));
                 (
-                    guard,
+                    sandbox,
                     [read.is_ok(), inside.is_ok(), outside.is_ok(), runs.is_ok()],
                 )
             };
-            let (guard, works) = std::thread::scope(|threads| threads.spawn(tried).join().unwrap());
+            let (sandbox, works) =
+                std::thread::scope(|threads| threads.spawn(try_operations).join().unwrap());
             assert_eq!(
                 works,
-                if guard == SandboxState::InForce {
+                if sandbox == SandboxState::InForce {
                     expected
                 } else {
                     [true; 4]

@@ -20,9 +20,9 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
     // A Landlock rule needs its folder to exist. If it cannot be created, opening the log reports
     // the error.
     drop(fs::create_dir_all(&config.data));
-    let written = written(config, log_file);
+    let writable = written(config, log_file);
     let mut capabilities = CapabilitySet::empty();
-    if written
+    if writable
         .iter()
         .chain(&read(config))
         .any(|path| has_other_owner(path))
@@ -40,7 +40,7 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
     Rights {
         capabilities,
         calls: Calls::Host,
-        files: Files::WriteOnlyIn(written),
+        files: Files::WriteOnlyIn(writable),
     }
 }
 
@@ -53,10 +53,10 @@ fn written(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
         .flatten()
         .flatten()
         .take(MAX_ENTRIES);
-    let mut places: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-    places.push(config.data.clone());
+    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    paths.push(config.data.clone());
     let cluster = &config.cluster;
-    places.extend(
+    paths.extend(
         [
             &cluster.ca,
             &cluster.certificate,
@@ -66,12 +66,12 @@ fn written(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
         .map(|file| folder(file)),
     );
     if let Some(file) = log_file {
-        places.push(file.to_owned());
+        paths.push(file.to_owned());
         if file.is_file() {
-            places.push(folder(file));
+            paths.push(folder(file));
         }
     }
-    places
+    paths
 }
 
 fn folder(file: &Path) -> PathBuf {
@@ -124,10 +124,11 @@ fn has_other_owner(path: &Path) -> bool {
     let user_id = rustix::process::geteuid().as_raw();
     let is_other = |path: &Path| {
         path.metadata()
-            .is_ok_and(|found| ![0, user_id].contains(&found.uid()))
+            .is_ok_and(|metadata| ![0, user_id].contains(&metadata.uid()))
     };
-    let ways = [std::path::absolute(path), path.canonicalize()];
-    ways.iter()
+    let resolved_paths = [std::path::absolute(path), path.canonicalize()];
+    resolved_paths
+        .iter()
         .flatten()
-        .any(|way| way.ancestors().any(is_other))
+        .any(|resolved| resolved.ancestors().any(is_other))
 }

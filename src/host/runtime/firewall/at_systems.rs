@@ -26,19 +26,19 @@ pub(super) struct BlocksAtSystems {
 impl BlocksAtSystems {
     /// Blocks a source at a system until the log has decided, and returns the changes for the
     /// kernel. If sparing all its phones would exceed the limit, nothing is blocked.
-    pub(super) fn block(&mut self, at: AtSystem, sparing: Sparing, now: Timestamp) -> Vec<Change> {
-        self.provisional.retain(|_, held| now < held.until);
+    pub(super) fn block(&mut self, key: AtSystem, sparing: Sparing, now: Timestamp) -> Vec<Change> {
+        self.provisional.retain(|_, block| now < block.until);
         let spared: usize = self
             .provisional
             .values()
-            .map(|held| held.phones.len())
+            .map(|block| block.phones.len())
             .sum();
         if self.provisional.len() >= MAX_PROVISIONAL || spared + sparing.phones.len() > MAX_SPARED {
             return Vec::new();
         }
         let until = sparing.until.min(now.after(LONGEST_VERDICT));
-        self.edit(at, now, |blocks| {
-            drop(blocks.provisional.insert(at, Sparing { until, ..sparing }))
+        self.edit(key, now, |blocks| {
+            drop(blocks.provisional.insert(key, Sparing { until, ..sparing }))
         })
     }
 
@@ -49,12 +49,12 @@ impl BlocksAtSystems {
         decided: &SystemBlocks,
         now: Timestamp,
     ) -> Vec<Change> {
-        let all =
+        let keys =
             BTreeSet::from_iter(of_source(&self.decided, source).chain(decided.keys().copied()));
-        let changes = all.into_iter().flat_map(|at| {
-            self.edit(at, now, |blocks| match decided.get(&at) {
-                Some(sparing) => drop(blocks.decided.insert(at, sparing.clone())),
-                None => drop(blocks.decided.remove(&at)),
+        let changes = keys.into_iter().flat_map(|key| {
+            self.edit(key, now, |blocks| match decided.get(&key) {
+                Some(sparing) => drop(blocks.decided.insert(key, sparing.clone())),
+                None => drop(blocks.decided.remove(&key)),
             })
         });
         changes.collect()
@@ -71,12 +71,13 @@ impl BlocksAtSystems {
 
     /// Ends the provisional blocks of an address, and returns what that changes in the kernel.
     pub(super) fn lift(&mut self, address: IpAddr, now: Timestamp) -> Vec<Change> {
-        let around = of_source(&self.provisional, PhonesSpared::source_of(address))
-            .filter(|at| at.port.is_none());
-        let lifted = BTreeSet::from_iter(of_source(&self.provisional, address).chain(around));
+        let around_phones = of_source(&self.provisional, PhonesSpared::source_of(address))
+            .filter(|key| key.port.is_none());
+        let lifted =
+            BTreeSet::from_iter(of_source(&self.provisional, address).chain(around_phones));
         let changes = lifted
             .into_iter()
-            .flat_map(|at| self.edit(at, now, |blocks| drop(blocks.provisional.remove(&at))));
+            .flat_map(|key| self.edit(key, now, |blocks| drop(blocks.provisional.remove(&key))));
         changes.collect()
     }
 
@@ -87,21 +88,21 @@ impl BlocksAtSystems {
 
     /// Returns the blocks that the kernel should have. This renews the provisional blocks.
     pub(super) fn desired(&self, now: Timestamp) -> SystemBlocks {
-        let all = self.decided.keys().chain(self.provisional.keys());
-        all.filter_map(|at| Some((*at, self.wanted(*at, now)?)))
+        let keys = self.decided.keys().chain(self.provisional.keys());
+        keys.filter_map(|key| Some((*key, self.wanted(*key, now)?)))
             .collect()
     }
 
-    fn wanted(&self, at: AtSystem, now: Timestamp) -> Option<Sparing> {
-        let is_live = |held: &&Sparing| now < held.until;
+    fn wanted(&self, key: AtSystem, now: Timestamp) -> Option<Sparing> {
+        let is_live = |block: &&Sparing| now < block.until;
         let [decided, provisional] =
-            [&self.decided, &self.provisional].map(|all| all.get(&at).filter(is_live));
-        let renewed = provisional.map(|held| held.until.min(now.after(RENEWED_FOR)));
-        let until = decided.map(|held| held.until).max(renewed)?;
+            [&self.decided, &self.provisional].map(|blocks| blocks.get(&key).filter(is_live));
+        let renewed = provisional.map(|block| block.until.min(now.after(RENEWED_FOR)));
+        let until = decided.map(|block| block.until).max(renewed)?;
         let phones: BTreeSet<SocketAddr> = decided
             .into_iter()
             .chain(provisional)
-            .flat_map(|held| &held.phones)
+            .flat_map(|block| &block.phones)
             .copied()
             .collect();
         Some(Sparing {
@@ -111,30 +112,34 @@ impl BlocksAtSystems {
     }
 
     /// Changes one block, and returns the kernel's changes for that.
-    fn edit(&mut self, at: AtSystem, now: Timestamp, edit: impl FnOnce(&mut Self)) -> Vec<Change> {
-        let before = self.wanted(at, now);
+    fn edit(&mut self, key: AtSystem, now: Timestamp, edit: impl FnOnce(&mut Self)) -> Vec<Change> {
+        let before = self.wanted(key, now);
         edit(self);
-        let after = self.wanted(at, now);
+        let after = self.wanted(key, now);
         if before == after {
             return Vec::new();
         }
-        let system = at.system;
-        let kept = after.as_ref().map_or(&[][..], |held| &held.phones);
-        let ended = before
+        let system = key.system;
+        let spared_phones = after.as_ref().map_or(&[][..], |block| &block.phones);
+        let no_longer_spared = before
             .iter()
-            .flat_map(|held| &held.phones)
-            .filter(|phone| kept.binary_search(phone).is_err());
-        let mut changes = Vec::from_iter(ended.map(|&phone| Change::EndSparing { phone, system }));
-        match after.as_ref().map(|held| held.until.since(now)) {
-            Some(lasts) => {
-                changes.extend(kept.iter().map(|&phone| Change::Spare {
+            .flat_map(|block| &block.phones)
+            .filter(|phone| spared_phones.binary_search(phone).is_err());
+        let mut changes =
+            Vec::from_iter(no_longer_spared.map(|&phone| Change::EndSparing { phone, system }));
+        match after.as_ref().map(|block| block.until.since(now)) {
+            Some(duration) => {
+                changes.extend(spared_phones.iter().map(|&phone| Change::Spare {
                     phone,
                     system,
-                    lasts,
+                    lasts: duration,
                 }));
-                changes.push(Change::BlockAtSystem { at, lasts });
+                changes.push(Change::BlockAtSystem {
+                    at: key,
+                    lasts: duration,
+                });
             }
-            None => changes.push(Change::UnblockAtSystem(at)),
+            None => changes.push(Change::UnblockAtSystem(key)),
         }
         changes
     }

@@ -78,13 +78,13 @@ pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
     let timed =
         |source, reach, until: &Timestamp| BlockChange::Began(source, reach, until.since(now));
     let mut blocks = Vec::new();
-    let whole = desired.provisional.iter().chain(&desired.blocked);
-    blocks.extend(whole.map(|(source, until)| timed(*source, Reach::Signalling, until)));
+    let whole_addresses = desired.provisional.iter().chain(&desired.blocked);
+    blocks.extend(whole_addresses.map(|(source, until)| timed(*source, Reach::Signalling, until)));
     blocks.extend(
         desired
             .at_systems
             .iter()
-            .map(|(at, held)| timed(at.source, reach_of(*at), &held.until)),
+            .map(|(at, sparing)| timed(at.source, reach_of(*at), &sparing.until)),
     );
     blocks.extend(
         desired
@@ -116,9 +116,10 @@ pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
             .take(BlockChange::MOST),
     );
     blocks.truncate(BlockChange::MOST);
-    for (at, held) in &desired.at_systems {
+    for (at, sparing) in &desired.at_systems {
         blocks.extend(
-            held.phones
+            sparing
+                .phones
                 .iter()
                 .map(|phone| BlockChange::Spared(*phone, at.system)),
         );

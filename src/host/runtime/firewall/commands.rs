@@ -126,8 +126,8 @@ pub(crate) struct CommandReceiver {
 
 impl CommandReceiver {
     /// Waits for the next command, at most this long.
-    pub(crate) fn next(&self, within: Duration) -> Result<FirewallCommand, RecvTimeoutError> {
-        self.commands.recv_timeout(within)
+    pub(crate) fn next(&self, timeout: Duration) -> Result<FirewallCommand, RecvTimeoutError> {
+        self.commands.recv_timeout(timeout)
     }
 
     /// Returns the commands that are already queued, without waiting.
@@ -293,9 +293,9 @@ mod tests {
 
     #[test]
     fn a_test_gets_the_kernels_answer() {
-        let (commands, waiting) = FirewallHandle::channel();
-        let asking = std::thread::scope(|scope| {
-            let asking = scope.spawn(|| {
+        let (commands, receiver) = FirewallHandle::channel();
+        let results = std::thread::scope(|scope| {
+            let results = scope.spawn(|| {
                 (
                     commands.probe(SOURCE, Duration::MAX),
                     commands.end_probe(SOURCE),
@@ -305,7 +305,7 @@ mod tests {
                 source: SOURCE,
                 reply,
                 ..
-            } = waiting.next(TIMEOUT).unwrap()
+            } = receiver.next(TIMEOUT).unwrap()
             else {
                 panic!("another command");
             };
@@ -313,20 +313,20 @@ mod tests {
             let FirewallCommand::EndProbe {
                 source: SOURCE,
                 reply,
-            } = waiting.next(TIMEOUT).unwrap()
+            } = receiver.next(TIMEOUT).unwrap()
             else {
                 panic!("another command");
             };
             reply.send(Err(ProbeRefusal::SwitchedOff)).unwrap();
-            asking.join().unwrap()
+            results.join().unwrap()
         });
-        assert_eq!(asking, (Ok(()), Err(ProbeRefusal::SwitchedOff)));
+        assert_eq!(results, (Ok(()), Err(ProbeRefusal::SwitchedOff)));
     }
 
     #[test]
     fn a_thread_that_has_ended_does_not_answer() {
-        let (commands, waiting) = FirewallHandle::channel();
-        drop(waiting);
+        let (commands, receiver) = FirewallHandle::channel();
+        drop(receiver);
         assert_eq!(
             commands.probe(SOURCE, Duration::MAX),
             Err(ProbeRefusal::Silent)

@@ -53,7 +53,7 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
             .map_or_else(|| workers.start(&WorkerRole::Flows, &(), None), Ok);
         let mut sources = BTreeSet::from([first]);
         sources.extend(blocked.try_iter().map(|(source, _)| source));
-        let begun = Instant::now();
+        let batch_start = Instant::now();
         match started.and_then(|mut started| Ok((end(&mut started, &sources, &ports)?, started))) {
             Ok((ended, started)) => {
                 tracing::debug!(ended, "connection tracking forgot flows of blocked sources");
@@ -64,7 +64,7 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
                 tracing::debug!(error, "flows of blocked sources time out by themselves");
             }
         }
-        pause = BATCH_WINDOW.max(begun.elapsed().saturating_mul(PAUSE_FACTOR));
+        pause = BATCH_WINDOW.max(batch_start.elapsed().saturating_mul(PAUSE_FACTOR));
     }
 }
 

@@ -107,11 +107,11 @@ pub(crate) fn note_drift(drift: &Drift, sum: &mut DriftCounters) {
         refused: _,
         table,
     } = drift;
-    let more = |sum: &mut u64, count: usize| {
+    let add = |sum: &mut u64, count: usize| {
         *sum = sum.saturating_add(u64::try_from(count).unwrap_or(u64::MAX))
     };
-    more(&mut sum.missing, *added);
-    more(&mut sum.wrong_end, *renewed);
-    more(&mut sum.surplus, *removed);
-    more(&mut sum.tables, usize::from(*table == TableState::Rebuilt));
+    add(&mut sum.missing, *added);
+    add(&mut sum.wrong_end, *renewed);
+    add(&mut sum.surplus, *removed);
+    add(&mut sum.tables, usize::from(*table == TableState::Rebuilt));
 }

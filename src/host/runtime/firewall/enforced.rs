@@ -130,12 +130,12 @@ pub(crate) struct Subscriber {
 
 impl Subscriber {
     /// Waits for the next update, at most this long.
-    pub(crate) fn next(&mut self, within: Duration) -> Option<BlockUpdate> {
+    pub(crate) fn next(&mut self, timeout: Duration) -> Option<BlockUpdate> {
         if self.is_behind.swap(false, Ordering::Acquire) {
             self.updates.try_iter().for_each(drop);
             return Some(BlockUpdate::Nothing);
         }
-        self.updates.recv_timeout(within).ok()
+        self.updates.recv_timeout(timeout).ok()
     }
 }
 
@@ -160,7 +160,7 @@ impl BlockUpdate {
                 }
             }
             Self::Checked(changes) => engine.follow_blocks(changes, now),
-            Self::AllChecked(all) => engine.replace_blocks(all, now),
+            Self::AllChecked(blocks) => engine.replace_blocks(blocks, now),
             Self::Nothing => {
                 engine.replace_blocks(&[], now);
                 engine.set_enforcing(false);

@@ -51,13 +51,13 @@ impl Exemptions {
         let permanent = exemptions::exempt_networks(&config.firewall.never_block);
         let names = config.firewall.never_block_names.clone();
         let data = DataDirectory::open(&config.data);
-        let kept = data.text(FILE).unwrap_or_else(|error| {
+        let saved_text = data.text(FILE).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the last addresses of names in firewall.never_block; resolving them again");
             String::new()
         });
         let shared = Shared {
             permanent,
-            known: Names::read(&kept, &names),
+            known: Names::read(&saved_text, &names),
             names,
             due: None,
         };
@@ -103,12 +103,12 @@ impl Exemptions {
             .into_iter()
             .map(|address| (IpNet::from(address), ExemptReason::SignIn));
         let shared = self.lock();
-        let named = shared.known.addresses(self.clocks.now().wall);
-        let named = named
+        let hostname_addresses = shared.known.addresses(self.clocks.now().wall);
+        let hostname_addresses = hostname_addresses
             .map(|(address, name)| (IpNet::from(address), ExemptReason::Name(name.to_owned())));
         // If several reasons apply, the permanent one wins.
         signed_in
-            .chain(named)
+            .chain(hostname_addresses)
             .chain(shared.permanent.clone())
             .collect()
     }
@@ -135,9 +135,9 @@ impl BackgroundTask for ResolveNames {
         let now = self.exemptions.clocks.now().monotonic;
         let (names, due) = {
             let mut shared = self.exemptions.lock();
-            let later = shared.due.filter(|due| now < *due);
-            let due = *shared.due.insert(later.unwrap_or(now + INTERVAL));
-            (later.is_none().then(|| shared.names.clone()), due)
+            let future_due = shared.due.filter(|due| now < *due);
+            let due = *shared.due.insert(future_due.unwrap_or(now + INTERVAL));
+            (future_due.is_none().then(|| shared.names.clone()), due)
         };
         if let Some(names) = names {
             self.problem = self.round(&names).await;
@@ -169,8 +169,8 @@ impl ResolveNames {
                 .zip(answers)
                 .filter(|(name, _)| configured.contains(*name))
             {
-                let is_good = known.answered(name, answer.into_iter(), now);
-                log_changes(&mut self.failing, name, is_good);
+                let has_resolved = known.answered(name, answer.into_iter(), now);
+                log_changes(&mut self.failing, name, has_resolved);
             }
             self.failing.retain(|name| configured.contains(name));
             known.write()
@@ -197,10 +197,10 @@ async fn resolve(name: &str) -> Vec<IpAddr> {
 }
 
 /// Logs when a name stops and when it starts to resolve.
-fn log_changes(failing: &mut BTreeSet<String>, name: &str, is_good: bool) {
-    if is_good && failing.remove(name) {
+fn log_changes(failing: &mut BTreeSet<String>, name: &str, has_resolved: bool) {
+    if has_resolved && failing.remove(name) {
         tracing::info!(name, "a name in firewall.never_block resolves again");
-    } else if !is_good && failing.insert(name.to_owned()) {
+    } else if !has_resolved && failing.insert(name.to_owned()) {
         tracing::warn!(
             name,
             "cannot resolve a name in firewall.never_block; its last addresses stay exempt for a day. \

@@ -52,7 +52,7 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
                 Membership::Absent => Change::UnblockNet(network),
             }),
     );
-    let holds_spared = |network: IpNet| {
+    let contains_spared = |network: IpNet| {
         let addresses = network.network()..=network.broadcast();
         change
             .spared
@@ -66,7 +66,7 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
             .filter_map(|(&network, membership)| match membership {
                 // Skip a denied network that contains spared sources, which must never be dropped.
                 // It is applied with the whole plan, which lists those sources.
-                Membership::Listed if holds_spared(network) => None,
+                Membership::Listed if contains_spared(network) => None,
                 Membership::Listed => Some(Change::Deny(network)),
                 Membership::Absent => Some(Change::Undeny(network)),
             }),
@@ -85,7 +85,7 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
 
 /// Returns the ports that blocks close, and the traffic that is shaped. In watch mode nothing is
 /// shaped.
-pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange]) -> Traffic {
+pub(crate) fn traffic(settings: &KernelSettings, connection_ports: &[PortRange]) -> Traffic {
     let KernelSettings {
         mode,
         exclusion: _,
@@ -95,8 +95,8 @@ pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange])
         is_dns_shaped,
     } = settings;
     let is_blocking = *mode == EnforcementMode::Block;
-    let all_sip = [sip_ports, over_connections].concat();
-    let beside_sip = PROVISIONING
+    let all_sip = [sip_ports, connection_ports].concat();
+    let other_ports = PROVISIONING
         .into_iter()
         .chain([HTTPS])
         .map(|port| PortRange {
@@ -107,7 +107,7 @@ pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange])
         sip_ports: sip_ports.clone(),
         block_ports: match block_scope {
             BlockScope::Signalling | BlockScope::Servers => {
-                all_sip.iter().copied().chain(beside_sip).collect()
+                all_sip.iter().copied().chain(other_ports).collect()
             }
             BlockScope::Everything => Vec::new(),
         },
@@ -142,7 +142,7 @@ fn without(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
 /// addresses that did not fit into a set.
 pub(crate) fn without_refused(changes: &[Change], refused: &[Refused]) -> Vec<Change> {
     let refused: BTreeSet<IpAddr> = refused.iter().map(|refused| refused.address).collect();
-    let is_taken = |change: &Change| match change {
+    let is_accepted = |change: &Change| match change {
         Change::Block { address, .. } | Change::Provisional { address, .. } => {
             !refused.contains(&address.to_canonical())
         }
@@ -157,7 +157,7 @@ pub(crate) fn without_refused(changes: &[Change], refused: &[Refused]) -> Vec<Ch
         Change::BlockNet(_) | Change::UnblockNet(_) => true,
         Change::Deny(_) | Change::Undeny(_) | Change::Allow(_) | Change::Disallow(_) => true,
     };
-    changes.iter().copied().filter(is_taken).collect()
+    changes.iter().copied().filter(is_accepted).collect()
 }
 
 #[cfg(test)]
@@ -216,11 +216,11 @@ mod tests {
     #[test]
     fn a_denied_network_with_a_spared_source_waits_for_the_whole_plan() {
         let with_office: IpNet = "192.0.2.0/24".parse().unwrap();
-        let without: IpNet = "198.51.100.0/24".parse().unwrap();
+        let without_office: IpNet = "198.51.100.0/24".parse().unwrap();
         let change = FirewallChange {
             denied: [
                 (with_office, Membership::Listed),
-                (without, Membership::Listed),
+                (without_office, Membership::Listed),
             ]
             .into(),
             spared: Some([IpAddr::from([192, 0, 2, 7])].into()),
@@ -228,7 +228,7 @@ mod tests {
         };
         assert_eq!(
             kernel_changes(&change, Timestamp::ZERO),
-            [Change::Deny(without)]
+            [Change::Deny(without_office)]
         );
     }
 }

@@ -24,9 +24,9 @@ impl PairBlocks {
     /// limit of blocks is reached.
     pub(super) fn block(&mut self, pair: Pair, lasts: Duration, now: Timestamp) -> Option<Change> {
         self.provisional.retain(|_, until| now < *until);
-        let is_known = self.provisional.contains_key(&pair)
+        let is_blocked = self.provisional.contains_key(&pair)
             || self.decided.get(&pair).is_some_and(|until| now < *until);
-        if is_known || self.provisional.len() >= MAX_PAIRS {
+        if is_blocked || self.provisional.len() >= MAX_PAIRS {
             return None;
         }
         self.provisional
@@ -45,18 +45,18 @@ impl PairBlocks {
     ) -> Vec<Change> {
         self.provisional
             .retain(|pair, _| !decided.contains_key(pair));
-        let before = std::mem::replace(&mut self.decided, decided.clone());
+        let previous = std::mem::replace(&mut self.decided, decided.clone());
         let is_wanted =
             |pair: &Pair| decided.contains_key(pair) || self.provisional.contains_key(pair);
-        let ended = before
+        let ended = previous
             .keys()
             .filter(|pair| !is_wanted(pair))
             .map(|pair| Change::UnblockPair(*pair));
-        let new = decided
+        let changed = decided
             .iter()
-            .filter(|(pair, until)| before.get(*pair) != Some(*until));
+            .filter(|(pair, until)| previous.get(*pair) != Some(*until));
         ended
-            .chain(new.map(|(&pair, until)| Change::BlockPair {
+            .chain(changed.map(|(&pair, until)| Change::BlockPair {
                 pair,
                 lasts: until.since(now),
             }))

@@ -88,8 +88,8 @@ impl FirewallProcess {
         thread: FirewallHandle,
     ) -> anyhow::Result<Self> {
         let role = WorkerRole::Firewall(layout.table().get().to_owned());
-        let (mut notice_socket, theirs) = UnixStream::pair()?;
-        let started = workers.start(&role, layout, Some(theirs.as_fd()));
+        let (mut notice_socket, worker_socket) = UnixStream::pair()?;
+        let started = workers.start(&role, layout, Some(worker_socket.as_fd()));
         let mut worker = started.context("start the firewall's process")?;
         std::thread::Builder::new()
             .name("table notices".to_owned())
@@ -126,7 +126,7 @@ impl FirewallProcess {
             && !self
                 .feeds
                 .as_ref()
-                .is_some_and(|held| Arc::ptr_eq(held, feeds))
+                .is_some_and(|sent| Arc::ptr_eq(sent, feeds))
         {
             self.ask::<()>(&FirewallRequest::Feeds(Cow::Borrowed(feeds)))?;
             self.feeds = Some(Arc::clone(feeds));
@@ -228,7 +228,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
-    let mut server = FirewallService {
+    let mut service = FirewallService {
         mode: firewall.mode(),
         firewall,
         host,
@@ -237,42 +237,42 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     while let Ok(request) = commands.receive() {
         match request {
             FirewallRequest::Apply { changes, now } => {
-                server.answer(|firewall| firewall.apply(&changes, now))
+                service.answer(|firewall| firewall.apply(&changes, now))
             }
             FirewallRequest::Feeds(dropped) => {
                 feeds = Some(Arc::new(dropped.into_owned()));
-                server.answer(|_| Ok(()))
+                service.answer(|_| Ok(()))
             }
             FirewallRequest::Converge { desired, now } => {
                 let desired = Desired {
                     feeds: feeds.clone(),
                     ..desired.into_owned()
                 };
-                server.answer(|firewall| firewall.converge(&desired, now))
+                service.answer(|firewall| firewall.converge(&desired, now))
             }
             FirewallRequest::LoadFeeds => {
-                server.answer(|firewall| watch.load(|| firewall.load_feeds(), &false))
+                service.answer(|firewall| watch.load(|| firewall.load_feeds(), &false))
             }
             FirewallRequest::Relayout(layout) => {
                 check(&layout)?;
-                server.answer(|firewall| firewall.relayout(layout))
+                service.answer(|firewall| firewall.relayout(layout))
             }
             FirewallRequest::SetCountries(ranges) => {
-                server.firewall.set_countries(ranges.into_iter());
-                server.answer(|_| Ok(()))
+                service.firewall.set_countries(ranges.into_iter());
+                service.answer(|_| Ok(()))
             }
             FirewallRequest::SetCustomerCountries(networks) => {
-                server.answer(|firewall| firewall.set_customer_countries(networks.into_owned()))
+                service.answer(|firewall| firewall.set_customer_countries(networks.into_owned()))
             }
             FirewallRequest::StepCountries => {
-                server.answer(|firewall| watch.load(|| firewall.step_countries(), &0))
+                service.answer(|firewall| watch.load(|| firewall.step_countries(), &0))
             }
-            FirewallRequest::FollowDevices => server.answer(Firewall::follow_devices),
-            FirewallRequest::IsIntact => server.answer(Firewall::is_intact),
-            FirewallRequest::Count(now) => server.answer(|firewall| Ok(counts(firewall, now))),
+            FirewallRequest::FollowDevices => service.answer(Firewall::follow_devices),
+            FirewallRequest::IsIntact => service.answer(Firewall::is_intact),
+            FirewallRequest::Count(now) => service.answer(|firewall| Ok(counts(firewall, now))),
             FirewallRequest::Remove => {
-                let outcome = server.firewall.remove().map_err(describe);
-                return Ok(server.host.send(&Answer {
+                let outcome = service.firewall.remove().map_err(describe);
+                return Ok(service.host.send(&Answer {
                     outcome,
                     mode: None,
                 })?);
@@ -318,17 +318,17 @@ impl Watch {
     /// last chunk. The host is then asked to check the table, since a notice may have been missed.
     fn load<T: PartialEq>(
         &self,
-        piece: impl FnOnce() -> Result<T, FirewallError>,
+        load_chunk: impl FnOnce() -> Result<T, FirewallError>,
         last: &T,
     ) -> Result<T, FirewallError> {
         let Some(notices) = &self.notices else {
-            return piece();
+            return load_chunk();
         };
-        let left = notices.muted(piece)?;
-        if left == *last {
+        let remaining = notices.muted(load_chunk)?;
+        if remaining == *last {
             self.notify_host();
         }
-        Ok(left)
+        Ok(remaining)
     }
 }
 

@@ -75,12 +75,15 @@ impl ProvisionalBlocks {
 
     fn block_address(&mut self, address: IpAddr, block: Provisional, now: Timestamp) -> bool {
         if self.addresses.len() >= MAX_BLOCKS {
-            self.addresses.retain(|_, held| now < held.until);
+            self.addresses.retain(|_, existing| now < existing.until);
         }
-        let held = self.addresses.get(&address).filter(|held| now < held.until);
-        let is_known = held.is_some_and(|held| block.sanction <= held.sanction)
+        let existing = self
+            .addresses
+            .get(&address)
+            .filter(|existing| now < existing.until);
+        let is_covered = existing.is_some_and(|existing| block.sanction <= existing.sanction)
             || self.is_decided(address, block.sanction, now);
-        let is_new = !is_known && self.addresses.len() < MAX_BLOCKS;
+        let is_new = !is_covered && self.addresses.len() < MAX_BLOCKS;
         if is_new {
             self.addresses.insert(address, block);
         }
@@ -91,12 +94,12 @@ impl ProvisionalBlocks {
         if self.ports.len() >= MAX_BLOCKS {
             self.ports.retain(|_, until| now < *until);
         }
-        let is_known = self
+        let is_covered = self
             .ports
             .get(&(address, port))
             .is_some_and(|until| now < *until)
             || self.is_decided(address, Sanction::SoftBlock, now);
-        let is_new = !is_known && self.ports.len() < MAX_BLOCKS;
+        let is_new = !is_covered && self.ports.len() < MAX_BLOCKS;
         if is_new {
             self.ports.insert((address, port), until);
         }
@@ -139,7 +142,8 @@ impl ProvisionalBlocks {
     /// Ends the provisional blocks of an address's ports. Returns whether there were any.
     pub(crate) fn lift_ports(&mut self, address: IpAddr) -> bool {
         let before = self.ports.len();
-        self.ports.retain(|(held, _), _| *held != address);
+        self.ports
+            .retain(|(blocked_address, _), _| *blocked_address != address);
         self.ports.len() < before
     }
 
@@ -158,14 +162,14 @@ impl ProvisionalBlocks {
     /// the log has decided.
     pub(crate) fn renew(&mut self, desired: &mut Desired, now: Timestamp) {
         let renewed = now.after(RENEWED_FOR);
-        self.addresses.retain(|_, held| now < held.until);
-        for (&address, held) in &self.addresses {
-            let set = if Sanction::Block <= held.sanction {
+        self.addresses.retain(|_, block| now < block.until);
+        for (&address, block) in &self.addresses {
+            let set = if Sanction::Block <= block.sanction {
                 &mut desired.provisional
             } else {
                 &mut desired.soft_blocked
             };
-            set.entry(address).or_insert(held.until.min(renewed));
+            set.entry(address).or_insert(block.until.min(renewed));
         }
         self.ports.retain(|_, until| now < *until);
         for (&source, &until) in &self.ports {

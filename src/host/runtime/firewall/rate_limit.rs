@@ -56,9 +56,11 @@ mod tests {
         let system =
             |number: u16| IpAddr::from([10, 0, number.to_be_bytes()[0], number.to_be_bytes()[1]]);
         let minute = Duration::from_secs(60);
-        let all = u16::try_from(MAX_FLOODED).unwrap();
-        assert!((0..all).all(|number| rate_limits.start(system(number), minute, start).is_some()));
-        assert_eq!(rate_limits.start(system(all), minute, start), None);
+        let limit = u16::try_from(MAX_FLOODED).unwrap();
+        assert!(
+            (0..limit).all(|number| rate_limits.start(system(number), minute, start).is_some())
+        );
+        assert_eq!(rate_limits.start(system(limit), minute, start), None);
         let later = start.after(minute / 2);
         assert!(
             rate_limits.start(system(0), minute, later).is_some(),

@@ -56,10 +56,10 @@ impl FirewallStatus {
     /// or takes longer than `timeout`. Returns at once if the firewall is switched off.
     pub(crate) fn wait_for(&self, decided: LogIndex, timeout: Duration) -> bool {
         let report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_open = |report: &mut Report| {
+        let is_pending = |report: &mut Report| {
             report.state != FirewallMode::Failing && self.enforced() < decided
         };
-        let waited = self.updated.wait_timeout_while(report, timeout, is_open);
+        let waited = self.updated.wait_timeout_while(report, timeout, is_pending);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
         decided <= self.enforced()
     }
@@ -103,12 +103,12 @@ pub(crate) fn state_of(
         (_, Some(reason)) => (FirewallMode::WatchOnly, reason.to_owned()),
         (Enforcement::Enforcing { devices }, None) => {
             let mode = mode.to_string();
-            let places = if devices.is_empty() {
+            let device_list = if devices.is_empty() {
                 None
             } else {
                 mode.strip_prefix("enforcing ")
             };
-            let details = places
+            let details = device_list
                 .into_iter()
                 .chain(Some(fast_path).filter(|detail| !detail.is_empty()));
             (

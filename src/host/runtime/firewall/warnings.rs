@@ -52,20 +52,20 @@ impl Warnings {
 }
 
 async fn send(mut warnings: mpsc::Receiver<Warning>, peers: PeerSender) {
-    let mut waiting = Waiting::default();
+    let mut pending = Waiting::default();
     loop {
-        let next = waiting.next();
+        let next = pending.next();
         tokio::select! {
             warning = warnings.recv() => match warning {
-                Some(warning) => waiting.add(warning, Instant::now()),
+                Some(warning) => pending.add(warning, Instant::now()),
                 None => return,
             },
             () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
         }
         while let Ok(warning) = warnings.try_recv() {
-            waiting.add(warning, Instant::now());
+            pending.add(warning, Instant::now());
         }
-        for batch in waiting.due(Instant::now()).chunks(MAX_PER_DATAGRAM) {
+        for batch in pending.due(Instant::now()).chunks(MAX_PER_DATAGRAM) {
             peers.broadcast(&encode_warnings(batch));
         }
     }
@@ -83,23 +83,23 @@ impl Waiting {
     }
 
     fn next(&self) -> Option<Instant> {
-        let due = |(_, at, sent): &(Warning, Instant, usize)| {
-            SENT_AFTER.get(*sent).map(|after| *at + *after)
+        let due = |(_, at, times_sent): &(Warning, Instant, usize)| {
+            SENT_AFTER.get(*times_sent).map(|delay| *at + *delay)
         };
         self.0.iter().filter_map(due).min()
     }
 
     fn due(&mut self, now: Instant) -> Vec<Warning> {
         let mut due = Vec::new();
-        self.0.retain_mut(|(warning, at, sent)| {
+        self.0.retain_mut(|(warning, at, times_sent)| {
             if SENT_AFTER
-                .get(*sent)
-                .is_some_and(|after| *at + *after <= now)
+                .get(*times_sent)
+                .is_some_and(|delay| *at + *delay <= now)
             {
                 due.push(*warning);
-                *sent += 1;
+                *times_sent += 1;
             }
-            *sent < SENT_AFTER.len()
+            *times_sent < SENT_AFTER.len()
         });
         due
     }

@@ -138,14 +138,14 @@ pub(crate) fn start(
         never_block,
     } = setup;
     let (sender, commands) = FirewallHandle::channel();
-    let shared = Arc::new(FirewallStatus::default());
+    let status = Arc::new(FirewallStatus::default());
     let layout = suited_to_bridges(layout, config);
-    let actuator = FirewallWorker {
+    let worker = FirewallWorker {
         commands,
         own_handle: sender.clone(),
         repairs: Repairs::default(),
         host,
-        shared: Arc::clone(&shared),
+        shared: Arc::clone(&status),
         has_converged: false,
         firewall: None,
         is_enabled: config.firewall.enabled,
@@ -178,8 +178,8 @@ pub(crate) fn start(
         block_feed,
         counters: Counters::new(),
     };
-    let thread = priority_spawner.spawn("firewall".to_owned(), move || actuator.run())?;
-    Ok((sender, shared, thread))
+    let thread = priority_spawner.spawn("firewall".to_owned(), move || worker.run())?;
+    Ok((sender, status, thread))
 }
 
 impl FirewallWorker {
@@ -255,10 +255,10 @@ impl FirewallWorker {
 
     /// Reads the switch of `palisade panic-open`, and acts on a change.
     fn poll_switch(&mut self) {
-        let before = self.may_drop();
+        let could_drop = self.may_drop();
         let ordered_at = self.switch.ordered_at();
         self.switch.poll(self.host.clocks.now().monotonic);
-        if before == self.may_drop() {
+        if could_drop == self.may_drop() {
             // Panic-open began and ended between two polls, and its command has removed the table
             // by itself.
             if ordered_at != self.switch.ordered_at() {
@@ -305,8 +305,8 @@ impl FirewallWorker {
     fn execute(&mut self, batch: Vec<FirewallCommand>) -> bool {
         let now = self.host.clocks.now().wall;
         let mut changes = Vec::new();
-        let mut triggered = Vec::new();
-        let mut is_over = false;
+        let mut trigger_times = Vec::new();
+        let mut must_stop = false;
         for command in batch {
             match command {
                 FirewallCommand::Change { change, upto } => {
@@ -320,7 +320,7 @@ impl FirewallWorker {
                     if self.is_blocking()
                         && let Some(change) = self.provisional.block(&warning, now)
                     {
-                        triggered.extend(triggered_at);
+                        trigger_times.extend(triggered_at);
                         changes.push(change);
                     }
                 }
@@ -330,7 +330,7 @@ impl FirewallWorker {
                     }
                 }
                 FirewallCommand::ProvisionalAtSystem(block) => {
-                    changes.extend(self.block_at_system(*block, &mut triggered, now));
+                    changes.extend(self.block_at_system(*block, &mut trigger_times, now));
                 }
                 FirewallCommand::Lift { source } => changes.extend(self.lift(source, now)),
                 FirewallCommand::ExemptRegistered { sources } => {
@@ -390,21 +390,21 @@ impl FirewallWorker {
                 }
                 FirewallCommand::PauseFastPath { lasts } => self.pause_fast_path(lasts),
                 FirewallCommand::Noticed => self.repairs.notice(),
-                FirewallCommand::Stop => is_over = true,
+                FirewallCommand::Stop => must_stop = true,
             }
         }
-        let taken = self.apply(&changes, now);
+        let accepted = self.apply(&changes, now);
         self.notify_released();
-        if taken == Taken::Yes {
+        if accepted == Taken::Yes {
             let now = self.host.clocks.now().monotonic;
-            for at in triggered {
+            for at in trigger_times {
                 self.host
                     .state
                     .monitoring_counters
                     .note_delay(now.saturating_sub(at));
             }
         }
-        is_over
+        must_stop
     }
 
     /// Pauses the XDP fast path. On a mirror port it protects nothing, and hides blocked sources
@@ -446,7 +446,7 @@ impl FirewallWorker {
     fn block_at_system(
         &mut self,
         block: ProvisionalAtSystem,
-        triggered: &mut Vec<Duration>,
+        trigger_times: &mut Vec<Duration>,
         now: Timestamp,
     ) -> Vec<Change> {
         let ProvisionalAtSystem {
@@ -460,7 +460,7 @@ impl FirewallWorker {
             Vec::new()
         };
         if !changes.is_empty() {
-            triggered.extend(triggered_at);
+            trigger_times.extend(triggered_at);
         }
         changes
     }
@@ -556,14 +556,14 @@ impl FirewallWorker {
 
     fn apply(&mut self, changes: &[Change], now: Timestamp) -> Taken {
         let is_watching = self.watching.is_some();
-        let mut taken = Taken::No;
+        let mut accepted = Taken::No;
         if let (Some(firewall), false, false) =
             (&mut self.firewall, changes.is_empty(), is_watching)
         {
             match firewall.apply(changes, now) {
                 Ok(applied) if applied.table == TableState::Rebuilt => self.ask_for_plan(),
                 Ok(applied) => {
-                    taken = Taken::Yes;
+                    accepted = Taken::Yes;
                     let dropped = without_refused(changes, &applied.refused);
                     self.block_feed.send_changes(&dropped, now);
                     let block_changes = block_change::of_changes(&dropped);
@@ -582,7 +582,7 @@ impl FirewallWorker {
             }
         }
         self.note_enforced();
-        taken
+        accepted
     }
 
     fn converge(&mut self, plan: &FirewallPlan, upto: LogIndex, now: Timestamp) {
@@ -619,8 +619,8 @@ impl FirewallWorker {
         if is_new {
             // Sensors report a registered source once an hour, and none that a country block drops.
             let lasts = |until: Timestamp| until.since(now);
-            let known = self.host.state.registered.all(now);
-            let exempt = known
+            let registered = self.host.state.registered.all(now);
+            let exempt = registered
                 .into_iter()
                 .map(|(address, until)| Change::ExemptRegistered {
                     address,
@@ -686,8 +686,8 @@ impl FirewallWorker {
             );
         }
         self.has_converged = true;
-        let is_dropped = matches!(firewall.mode(), Enforcement::Enforcing { .. });
-        if !is_dropped || plan.settings.mode == EnforcementMode::Watch {
+        let is_enforcing = matches!(firewall.mode(), Enforcement::Enforcing { .. });
+        if !is_enforcing || plan.settings.mode == EnforcementMode::Watch {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         }

@@ -34,9 +34,7 @@ pub(super) fn answer(
                         .into_iter()
                         .map(|call| (*system, call)),
                 );
-                answer
-                    .calls
-                    .sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
+                answer.calls.sort_by(|(_, a), (_, b)| b.id.cmp(&a.id));
                 answer.calls.truncate(filter.limit);
                 filter.since_micros
             }
@@ -91,16 +89,20 @@ pub(super) fn answer(
                 }));
         }
         for gap in gaps(&search, question, since) {
-            match answer.gaps.iter_mut().find(|known| known.code == gap.code) {
-                Some(known) => {
-                    (known.count, known.until) = (
-                        known.count + gap.count,
-                        known
+            match answer
+                .gaps
+                .iter_mut()
+                .find(|existing| existing.code == gap.code)
+            {
+                Some(existing) => {
+                    (existing.count, existing.until) = (
+                        existing.count + gap.count,
+                        existing
                             .until
                             .take()
                             .into_iter()
                             .chain(gap.until)
-                            .max_by(|one, other| one.0.cmp(&other.0)),
+                            .max_by(|a, b| a.0.cmp(&b.0)),
                     )
                 }
                 None => answer.gaps.push(gap),

@@ -15,7 +15,7 @@ pub(super) fn of_system(
     blocks: Blocks<'_>,
     records: &CallRecords,
     system: RecordedSystem,
-    about: &AlertTarget,
+    target: &AlertTarget,
     service: &mut Service,
 ) -> (AudioOutcomes, Vec<QualitySeries>) {
     let mut recordings = records.recordings();
@@ -38,14 +38,14 @@ pub(super) fn of_system(
         (AlertKind::AudioOffice, Some(PeerSide::Phone)),
         (AlertKind::AudioCarrier, Some(PeerSide::Carrier)),
     ] {
-        dismiss(blocks, about, kind, recording.trend.streaks(side));
+        dismiss(blocks, target, kind, recording.trend.streaks(side));
     }
-    let (whole, peers): (Vec<_>, _) = recording
+    let (overall, peers): (Vec<_>, _) = recording
         .trend
         .last_hour(now)
         .into_iter()
         .partition(|series| series.side.is_none());
-    let total = whole
+    let total = overall
         .into_iter()
         .flat_map(|series| series.points)
         .next()
@@ -72,13 +72,13 @@ pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u3
 
 fn dismiss<'a>(
     blocks: Blocks<'_>,
-    about: &AlertTarget,
+    target: &AlertTarget,
     kind: AlertKind,
     streaks: impl Iterator<Item = &'a mut Streak>,
 ) {
     let log = &blocks.views.mail.alerts;
     if log.has_dismissals()
-        && let Some(at) = log.dismissed_at(&about.id(kind), blocks.now)
+        && let Some(at) = log.dismissed_at(&target.id(kind), blocks.now)
     {
         for streak in streaks {
             streak.dismiss(at);

@@ -89,12 +89,12 @@ impl BackgroundTask for CallTask {
         // A host that is still fetching the log does not know all servers and settings yet.
         let cluster = self.host.cluster();
         self.led_since = cluster.leader.map(|_| self.led_since.unwrap_or(now));
-        let knows_all = self
+        let is_caught_up = self
             .led_since
             .is_some_and(|since| since + CATCHING_UP <= now)
             && cluster.applied == cluster.commit;
         let revision = Some(self.host.views().compute.revision());
-        let expires = knows_all && std::mem::replace(&mut self.tidied, revision) != revision;
+        let must_expire = is_caught_up && std::mem::replace(&mut self.tidied, revision) != revision;
         let host = Arc::clone(&self.host);
         let sensors = Arc::clone(&self.sensors);
         let settings =
@@ -108,8 +108,8 @@ impl BackgroundTask for CallTask {
         let writing = spawn_blocking(move || {
             let written = sensors.calls.step(step);
             let actions = sensors.calls.detect_toll_fraud(settings);
-            if expires || !matches!(written, Ok(false)) {
-                (tidy(&host, &sensors, expires).and(written), actions)
+            if must_expire || !matches!(written, Ok(false)) {
+                (tidy(&host, &sensors, must_expire).and(written), actions)
             } else {
                 (written, actions)
             }
@@ -162,20 +162,21 @@ impl CallTask {
     fn gather(&mut self) -> Step {
         let waiting = self.sensors.calls.take_waiting();
         let mut step = Step::default();
-        let known = BTreeSet::from_iter(self.sensors.calls.recordings().systems.keys().copied());
+        let recorded_systems =
+            BTreeSet::from_iter(self.sensors.calls.recordings().systems.keys().copied());
         let views = self.host.views();
         let now = self.host.clocks.now().wall;
         let local_servers = views
             .compute
             .servers()
             .filter(|server| server.place.host == self.host.identity.host);
-        let named = views
+        let named_systems = views
             .endpoints
             .iter()
             .map(|(network, _)| RecordedSystem::Named(network));
         let followed = local_servers
             .map(|server| RecordedSystem::Server(server.id))
-            .chain(named.filter(|named| known.contains(named)));
+            .chain(named_systems.filter(|named_systems| recorded_systems.contains(named_systems)));
         step.systems = followed
             .filter_map(|system| Some((system, RecordingSettings::of(&views, system)?)))
             .collect();
@@ -183,7 +184,7 @@ impl CallTask {
             !step.systems.contains_key(system)
                 && matches!(system, RecordedSystem::Server(id) if !has_come_live(&views.compute, *id, now))
         };
-        step.cut = known.iter().copied().filter(is_cut).collect();
+        step.cut = recorded_systems.iter().copied().filter(is_cut).collect();
         let servers = step.systems.iter().flat_map(|(system, settings)| {
             settings.addresses.iter().map(|address| (*address, *system))
         });
@@ -248,16 +249,16 @@ fn with_addresses(step: &Step) -> impl Iterator<Item = (&ServerAudio, &[IpAddr])
 }
 
 fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
-    let around = views
+    let containing = views
         .endpoints
         .iter()
         .map(|(network, _)| network)
         .filter(|network| network.contains(&address));
-    let narrowest = around.max_by_key(ipnet::IpNet::prefix_len)?;
+    let narrowest = containing.max_by_key(ipnet::IpNet::prefix_len)?;
     views
         .compute
         .servers_with_address()
-        .all(|(other_address, _)| other_address != address)
+        .all(|(server_address, _)| server_address != address)
         .then_some(RecordedSystem::Named(narrowest))
 }
 
@@ -280,16 +281,16 @@ fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
         .unwrap_or_default()
 }
 
-fn tidy(host: &HostHandle, sensors: &SensorState, expires: bool) -> io::Result<()> {
+fn tidy(host: &HostHandle, sensors: &SensorState, must_expire: bool) -> io::Result<()> {
     let mut store = sensors.calls.store();
     let now = host.clocks.now().wall;
     let Some(store) = store.as_mut() else {
         return Ok(());
     };
-    let (size, folders) = {
+    let (size_limit, folders) = {
         let views = host.views();
         let mut due = Vec::new();
-        if expires {
+        if must_expire {
             due.extend(
                 store
                     .folders()
@@ -298,12 +299,13 @@ fn tidy(host: &HostHandle, sensors: &SensorState, expires: bool) -> io::Result<(
         }
         (views.compute.call_store_bytes(), due)
     };
-    let failed = folders
+    // Unlike `next`, `reduce` goes through all folders, so one error does not stop the others.
+    let first_error = folders
         .iter()
         .filter_map(|(folder, retention)| store.expire(folder, *retention, now).err())
         .reduce(|first, _| first);
     let free = rustix::fs::statvfs(&host.data)
         .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-    store.limit = size.min(store.bytes().saturating_add(free) / PARTS_OF_THE_DISK);
-    store.shrink(now).and(failed.map_or(Ok(()), Err))
+    store.limit = size_limit.min(store.bytes().saturating_add(free) / PARTS_OF_THE_DISK);
+    store.shrink(now).and(first_error.map_or(Ok(()), Err))
 }

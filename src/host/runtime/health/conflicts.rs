@@ -38,8 +38,8 @@ impl BackgroundTask for ConflictTask {
     const NAME: &'static str = "address_conflicts";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let this = self.shared.host.identity.host;
-        let watched = watched_addresses(&self.shared.host.views().compute, this);
+        let local_host = self.shared.host.identity.host;
+        let watched = watched_addresses(&self.shared.host.views().compute, local_host);
         lock(&self.shared.foreign_machines).retain(|address, _| watched.contains_key(address));
         let mut by_network: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
         for (address, network) in next_batch(watched, self.last_asked) {
@@ -50,7 +50,7 @@ impl BackgroundTask for ConflictTask {
             // A failed probe neither raises nor clears a conflict.
             let Some(found) = self
                 .engines
-                .find_foreign_machines(this, network, addresses.clone())
+                .find_foreign_machines(local_host, network, addresses.clone())
                 .await
             else {
                 continue;
@@ -71,12 +71,12 @@ fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String
     });
     running
         .flat_map(|server| server.profile.addresses())
-        .filter(|given| {
+        .filter(|assigned| {
             compute
-                .network(&given.network)
+                .network(&assigned.network)
                 .is_some_and(|network| compute.needs_address_probe(network))
         })
-        .map(|given| (given.address, given.network.clone()))
+        .map(|assigned| (assigned.address, assigned.network.clone()))
         .collect()
 }
 
@@ -86,8 +86,8 @@ fn next_batch(
     last_asked: Option<IpAddr>,
 ) -> Vec<(IpAddr, String)> {
     let mut batch = Vec::from_iter(watched);
-    let done = batch.partition_point(|(address, _)| Some(*address) <= last_asked);
-    batch.rotate_left(done);
+    let probed_count = batch.partition_point(|(address, _)| Some(*address) <= last_asked);
+    batch.rotate_left(probed_count);
     batch.truncate(ADDRESSES_PER_ROUND);
     batch
 }

@@ -87,20 +87,20 @@ impl Watched {
     /// Counts SIP traffic that the server has served as an answer to its health check, if it
     /// matches that check. Returns the port of that traffic if the host may choose the check.
     fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
-        let chosen = ServerOption::check(&server.profile.options);
+        let chosen_check = ServerOption::check(&server.profile.options);
         let (at, port) = summary.served?;
-        if matches!(chosen, None | Some(HealthCheckSetting::Off))
-            || chosen == Some(&HealthCheckSetting::Sip(port))
+        if matches!(chosen_check, None | Some(HealthCheckSetting::Off))
+            || chosen_check == Some(&HealthCheckSetting::Sip(port))
         {
             self.watch.served(now.wall.since(at), now.monotonic);
         }
-        chosen.is_none().then_some(port)
+        chosen_check.is_none().then_some(port)
     }
 
     /// The health check that is due now. A server without a required check is checked only once it
     /// has been seen to speak SIP.
-    fn due_check(&mut self, heard_on: Option<u16>, now: Duration) -> Option<HealthCheckSetting> {
-        let port = heard_on.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
+    fn due_check(&mut self, sip_port: Option<u16>, now: Duration) -> Option<HealthCheckSetting> {
+        let port = sip_port.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
         let check = self.check.clone().or(port.map(HealthCheckSetting::Sip))?;
         self.watch
             .ask_if_due(self.check.is_some() || self.is_awaited, now)
@@ -152,14 +152,20 @@ impl BackgroundTask for ServiceMonitor {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.shared.host);
-        let this = host.identity.host;
+        let local_host = host.identity.host;
         let began = host.clocks.now().monotonic;
         let (revision, has_engines, log_since) = {
             let compute = &host.views().compute;
-            let local_servers = compute.servers().filter(|server| server.place.host == this);
+            let local_servers = compute
+                .servers()
+                .filter(|server| server.place.host == local_host);
             let log_since =
                 BTreeMap::from_iter(local_servers.map(|server| (server.id, server.condition.1)));
-            (compute.revision(), compute.host(this).is_some(), log_since)
+            (
+                compute.revision(),
+                compute.host(local_host).is_some(),
+                log_since,
+            )
         };
         if revision == self.last_poll.0 && began < self.last_poll.1 {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.last_poll.1 - began));
@@ -175,7 +181,7 @@ impl BackgroundTask for ServiceMonitor {
             .health
             .servers
             .values()
-            .any(|seen| seen.condition == Some(ServerCondition::Starting))
+            .any(|health| health.condition == Some(ServerCondition::Starting))
             || log_since
                 .keys()
                 .any(|id| self.shared.phone_states().awaits(*id));
@@ -296,12 +302,12 @@ impl ServiceMonitor {
     }
 
     /// Summarises a telephone system's service, without the failures that a user has dismissed.
-    fn summary(&self, blocks: Blocks<'_>, about: &AlertTarget, addresses: &[IpAddr]) -> Summary {
+    fn summary(&self, blocks: Blocks<'_>, target: &AlertTarget, addresses: &[IpAddr]) -> Summary {
         let log = &blocks.views.mail.alerts;
         if log.has_dismissals() {
             for kind in AlertKind::ALL {
                 if let Some(part) = kind.part()
-                    && let Some(at) = log.dismissed_at(&about.id(*kind), blocks.now)
+                    && let Some(at) = log.dismissed_at(&target.id(*kind), blocks.now)
                 {
                     self.sensors.dismiss(addresses, part, at);
                 }
@@ -311,9 +317,9 @@ impl ServiceMonitor {
     }
 
     fn take_replies(&mut self, poll: &mut PollOutcome) {
-        let finished = self.asking.take_if(|asking| asking.is_finished());
+        let finished = self.asking.take_if(|checks| checks.is_finished());
         for (id, reply) in finished
-            .and_then(|asking| asking.now_or_never()?.ok())
+            .and_then(|checks| checks.now_or_never()?.ok())
             .unwrap_or_default()
         {
             let Some(watched) = self.servers.get_mut(&id) else {
@@ -343,7 +349,7 @@ impl ServiceMonitor {
         } = sample;
         let compute = &blocks.views.compute;
         let addresses = addresses_of(server);
-        let about = AlertTarget::server(server);
+        let target = AlertTarget::server(server);
         let server_liveness = liveness.and_then(|liveness| {
             liveness
                 .servers
@@ -354,7 +360,7 @@ impl ServiceMonitor {
             .and_then(|server_liveness| server_liveness.run_millis)
             .map(Duration::from_millis);
         let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, server_liveness);
-        let summary = self.summary(blocks, &about, &addresses);
+        let summary = self.summary(blocks, &target, &addresses);
         let watched = self.servers.entry(server.id).or_default();
         if !server.is_on {
             watched.is_known = true;
@@ -370,9 +376,9 @@ impl ServiceMonitor {
         watched
             .watch
             .note_phones(phones_of(compute, server, server_liveness, &summary));
-        let heard_on = watched.note_traffic(server, &summary, now);
+        let sip_port = watched.note_traffic(server, &summary, now);
         if is_in_service && self.asking.is_none() {
-            let due = watched.due_check(heard_on, now.monotonic);
+            let due = watched.due_check(sip_port, now.monotonic);
             poll.health_checks
                 .extend(due.and_then(|check| health_check(blocks, server, check)));
         }
@@ -381,19 +387,19 @@ impl ServiceMonitor {
                 .watch
                 .condition(server_liveness, check.as_ref().map(|_| server.boot_limit()))
         });
-        let is_out = matches!(
+        let is_down = matches!(
             condition,
             Some(ServerCondition::Silent | ServerCondition::Paused)
         ) || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
-        let state = match is_out {
+        let state = match is_down {
             true if check.is_some() => ServiceState::Silent,
             false if is_in_service && watched.watch.is_answering(now.monotonic) => {
                 ServiceState::Answering
             }
             _ => ServiceState::Unknown,
         };
-        let back = summary.back.clone();
-        let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
+        let phones_back = summary.back.clone();
+        let (mut service, mut phones) = blocks.service(&target, &addresses, state, summary);
         service.pbx = server_liveness.and_then(|liveness| liveness.pbx.clone());
         service.reach = if is_in_service {
             watched.watch.reach(now.monotonic)
@@ -402,17 +408,19 @@ impl ServiceMonitor {
         };
         let system = RecordedSystem::Server(server.id);
         let (audio, peers) =
-            call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
+            call_facts::of_system(blocks, &self.sensors.calls, system, &target, &mut service);
         let has_phone_state = run.is_some() && !self.shared.phone_states().awaits(server.id);
-        phones.back =
-            PhoneFacts::judge_return(back.as_ref(), if has_phone_state { run } else { None });
+        phones.back = PhoneFacts::judge_return(
+            phones_back.as_ref(),
+            if has_phone_state { run } else { None },
+        );
         let endings = server_liveness.and_then(|liveness| endings(liveness, now.wall));
         let gauges = server_liveness
             .map(|liveness| liveness.gauges)
             .unwrap_or_default();
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
-        let restarts = is_stuck && compute.may_restart_when_silent(server, now.wall);
-        if restarts {
+        let must_restart = is_stuck && compute.may_restart_when_silent(server, now.wall);
+        if must_restart {
             poll.reports.push(Report::Silent {
                 server: server.id,
                 since: log_since,
@@ -447,16 +455,16 @@ impl ServiceMonitor {
         let Some(run) = run else { return };
         poll.reports
             .extend(self.follow_service(blocks, sample, run, condition));
-        let back = back.unwrap_or_default();
-        let recounted = compute.task_with_older_count(server, &back, now.wall);
+        let phones_back = phones_back.unwrap_or_default();
+        let task_to_update = compute.task_with_older_count(server, &phones_back, now.wall);
         poll.reports
-            .extend(recounted.map(|task| Report::PhonesBack {
+            .extend(task_to_update.map(|task| Report::PhonesBack {
                 task: task.id,
-                phones: back.clone(),
+                phones: phones_back.clone(),
             }));
         if is_young {
             poll.reports
-                .extend(self.bring_phones_back(compute, sample, run, back));
+                .extend(self.bring_phones_back(compute, sample, run, phones_back));
         }
     }
 
@@ -482,11 +490,11 @@ impl ServiceMonitor {
         let compute = &blocks.views.compute;
         let watched = self.servers.get_mut(&server.id)?;
         let log_now = blocks.views.log_time(now.wall);
-        let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
+        let to_log_time = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
         let is_off = is_off_network(compute, server, connection);
-        let sign = match (condition?, watched.watch.proven_at(now.monotonic)) {
+        let service_sample = match (condition?, watched.watch.proven_at(now.monotonic)) {
             (ServerCondition::Silent, _) => ServiceSample::Down(
-                watched.watch.silent_since().map_or(log_now, in_log),
+                watched.watch.silent_since().map_or(log_now, to_log_time),
                 OutageCause::Silent,
             ),
             (ServerCondition::Paused, _) => ServiceSample::Down(log_now, OutageCause::Silent),
@@ -494,7 +502,7 @@ impl ServiceMonitor {
                 ServiceSample::Down(log_now, OutageCause::Network)
             }
             _ if is_off => ServiceSample::Unclear,
-            (_, Some(at)) => ServiceSample::Serves(in_log(at)),
+            (_, Some(at)) => ServiceSample::Serves(to_log_time(at)),
             // Nothing more can be known of a server without a check, or of one that the host cannot
             // check.
             (ServerCondition::Running, None)
@@ -505,7 +513,7 @@ impl ServiceMonitor {
             }
             (_, None) => ServiceSample::Unclear,
         };
-        watched.uptime.see(sign, log_now);
+        watched.uptime.see(service_sample, log_now);
         let outages = compute.outages();
         let is_open = outages.open_of(server.id).is_some();
         let last_end = outages.last_end(server.id);
@@ -546,13 +554,13 @@ impl ServiceMonitor {
         // too.
         if run.is_some()
             && !std::mem::replace(&mut watched.is_known, true)
-            && let Some(seen) = self
+            && let Some(last_seen) = self
                 .sensors
                 .unwatched_from(&addresses)
-                .filter(|seen| server.created_at < *seen && *seen < began)
+                .filter(|last_seen| server.created_at < *last_seen && *last_seen < began)
         {
             watched.uptime.see(
-                ServiceSample::Down(views.log_time(seen), OutageCause::HostDown),
+                ServiceSample::Down(views.log_time(last_seen), OutageCause::HostDown),
                 views.log_time(began),
             );
         }
@@ -564,12 +572,7 @@ impl ServiceMonitor {
             // The engine service lists only the endings that it has not caused.
             let ending = server_liveness
                 .and_then(|liveness| liveness.endings.last())
-                .map(|other_ending| {
-                    (
-                        Duration::from_millis(other_ending.ago_millis),
-                        other_ending.cause,
-                    )
-                });
+                .map(|ending| (Duration::from_millis(ending.ago_millis), ending.cause));
             if let Some((ago, cause)) = ending
                 .filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_poll) + POLL_INTERVAL)
             {
@@ -595,11 +598,11 @@ impl ServiceMonitor {
             && !self.shared.phone_states().awaits(server.id)
             && (watched.has_restarted || !has_come_live(compute, server.id, now.wall));
         if is_young {
-            let last = compute
+            let last_outage = compute
                 .last_interruption(server, now.wall)
                 .and_then(|task| compute.outages().of_task(task.id));
             // A later run has its own data.
-            let last = last.filter(|record| {
+            let last_outage = last_outage.filter(|record| {
                 record.until.is_none_or(|until| {
                     log_now.before(run.unwrap_or_default()) <= until.after(POLL_INTERVAL)
                 })
@@ -607,7 +610,7 @@ impl ServiceMonitor {
             self.sensors.system_started(
                 &addresses,
                 began,
-                last.and_then(|record| record.outage.lost_since),
+                last_outage.and_then(|record| record.outage.lost_since),
             );
         }
         is_young
@@ -626,10 +629,10 @@ impl ServiceMonitor {
         let watched = self.servers.get_mut(&server.id)?;
         // Wait until the server answers: a phone that connects too early is refused, and then waits
         // for a minute or more.
-        let answers = watched.watch.has_answered_lately(now.monotonic)
+        let is_answering = watched.watch.has_answered_lately(now.monotonic)
             || (watched.check.is_none() && run >= UNCHECKED_BOOT);
-        let serves = answers && compute.unreachable(server).is_none();
-        if serves && watched.waking.is_due(now.monotonic) {
+        let is_serving = is_answering && compute.unreachable(server).is_none();
+        if is_serving && watched.waking.is_due(now.monotonic) {
             let requests = watched.waking.requests(
                 compute,
                 server,
@@ -642,7 +645,7 @@ impl ServiceMonitor {
                 now.monotonic,
             );
         }
-        let is_over = (serves && count.missing() == 0) || run >= PhonesBack::WAIT;
+        let is_over = (is_serving && count.missing() == 0) || run >= PhonesBack::WAIT;
         let has_count = is_over && (compute.is_telephone_system(server) || count.phones > 0);
         Some(Report::PhonesBack {
             task: has_count
@@ -669,11 +672,11 @@ impl ServiceMonitor {
             } else {
                 network.to_string()
             };
-            let about = AlertTarget::named(SubjectKind::System, &id, &endpoint.name.visible());
+            let target = AlertTarget::named(SubjectKind::System, &id, &endpoint.name.visible());
             let summary = if addresses.is_empty() {
                 continue;
             } else {
-                self.summary(blocks, &about, &addresses)
+                self.summary(blocks, &target, &addresses)
             };
             if summary.served.is_none() && summary.sources.is_empty() && summary.trunks.is_empty() {
                 continue;
@@ -683,15 +686,18 @@ impl ServiceMonitor {
                 Some((at, _)) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
                 Some(_) | None => ServiceState::Unknown,
             };
-            let (mut service, phones) = blocks.service(&about, &addresses, state, summary);
+            let (mut service, phones) = blocks.service(&target, &addresses, state, summary);
             call_facts::of_system(
                 blocks,
                 &self.sensors.calls,
                 RecordedSystem::Named(network),
-                &about,
+                &target,
                 &mut service,
             );
-            poll.facts.systems.push(SystemFacts { about, phones });
+            poll.facts.systems.push(SystemFacts {
+                about: target,
+                phones,
+            });
             poll.health.systems.insert(network, service);
         }
     }
@@ -739,7 +745,7 @@ impl ServiceMonitor {
 }
 
 fn is_off_network(compute: &Compute, server: &Server, connection: Option<Connection>) -> bool {
-    connection.is_some_and(|other_connection| other_connection != Connection::Connected)
+    connection.is_some_and(|connection| connection != Connection::Connected)
         || compute.unreachable(server).is_some()
         || compute
             .lost_uplink(server.place.host, &server.profile.nics)
@@ -798,16 +804,16 @@ fn arrival_of(compute: &Compute, id: ServerId, now: Timestamp) -> Arrival {
 }
 
 /// Reports new faults of pools, and faults that are over or whose pool was removed.
-fn pool_changes(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<Report> {
+fn pool_changes(compute: &Compute, local_host: HostId, pools: &[PoolLiveness]) -> Vec<Report> {
     let broken = pools.iter().filter(|pool| pool.fault.is_some());
     let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));
-    let known = compute
-        .faults_of(this)
+    let recorded_faults = compute
+        .faults_of(local_host)
         .map(|(fault, _)| fault)
         .filter(|fault| matches!(fault, HostFault::Pool(_)));
-    known
+    recorded_faults
         .chain(&broken)
-        .filter_map(|fault| compute.fault_report(this, fault.clone(), broken.contains(fault)))
+        .filter_map(|fault| compute.fault_report(local_host, fault.clone(), broken.contains(fault)))
         .collect()
 }
 

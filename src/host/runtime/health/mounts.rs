@@ -26,7 +26,7 @@ const REMOTE: [&str; 15] = [
 ];
 
 /// Returns reports for the changes of this host's mounts that the log does not have yet.
-pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
+pub(super) fn changes(compute: &Compute, local_host: HostId) -> Vec<Report> {
     let folders = compute
         .repositories()
         .filter_map(|(name, state)| Some((name, state, state.folder()?)));
@@ -40,7 +40,7 @@ pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
     };
     let changes = folders.into_iter().filter_map(|(name, state, folder)| {
         let is_remote = is_remote(table.as_deref()?, Path::new(folder));
-        (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted {
+        (state.mounted_at.contains(&local_host) != is_remote).then(|| Report::Mounted {
             dataset: name.clone(),
             is_mounted: is_remote,
         })
@@ -52,11 +52,15 @@ pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
 /// its mount point.
 fn is_remote(table: &[Mount], folder: &Path) -> bool {
     let is_share = |mount: &Mount| REMOTE.contains(&mount.kind.as_str());
-    let holds = |mount: &&Mount| {
+    let contains_folder = |mount: &&Mount| {
         folder.starts_with(&mount.mount_point)
             && (mount.mount_point != Path::new("/") || is_share(mount))
     };
-    table.iter().rev().find(holds).is_some_and(is_share)
+    table
+        .iter()
+        .rev()
+        .find(contains_folder)
+        .is_some_and(is_share)
 }
 
 #[cfg(test)]
@@ -70,8 +74,8 @@ mod tests {
             ("/srv/my share/usb", "ext4"),
             ("/", "ext4"),
         ]
-        .map(|(place, kind)| Mount {
-            mount_point: place.into(),
+        .map(|(mount_point, kind)| Mount {
+            mount_point: mount_point.into(),
             kind: kind.into(),
             ..Mount::default()
         });

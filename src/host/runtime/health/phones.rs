@@ -46,19 +46,19 @@ impl<'a> Blocks<'a> {
     fn drops(self, protection: &CustomerView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
         let state = &self.host.state;
         let address = source.ip();
-        let named = naming(
+        let matching_feeds = naming(
             &state.feeds.read().unwrap_or_else(PoisonError::into_inner),
             address,
         );
-        let here = LocalFacts {
+        let local_facts = LocalFacts {
             country: self.geo.country_of(address),
             is_known_source: state
                 .registered
                 .has(projections::canonical(address), self.now),
             opened: self.host.opened(),
-            ..api::ports::local_facts(self.views, self.host.identity.host, &named)
+            ..api::ports::local_facts(self.views, self.host.identity.host, &matching_feeds)
         };
-        protection.drops(source, system, &here)
+        protection.drops(source, system, &local_facts)
     }
 
     /// The blocked addresses among those of a system's phones.
@@ -75,7 +75,7 @@ impl<'a> Blocks<'a> {
     /// Summarises a system's service, both in the API's form and as facts for the alerts.
     pub(super) fn service(
         self,
-        about: &AlertTarget,
+        target: &AlertTarget,
         system: &[IpAddr],
         state: ServiceState,
         summary: Summary,
@@ -84,18 +84,18 @@ impl<'a> Blocks<'a> {
         // Sources of toll fraud are left out, so that no alert advises to unblock one.
         let is_honest =
             |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
-        let offices = if blocked == 0 {
+        let blocked_offices = if blocked == 0 {
             0
         } else {
             self.blocked(system, summary.sources.iter().copied().filter(is_honest))
         };
-        let passage = self.passage(about, system, offices, &summary);
+        let passage = self.passage(target, system, blocked_offices, &summary);
         let mut facts = PhoneFacts {
             outcomes: summary.outcomes,
             passage,
             back: Outcome::Unknown,
         };
-        facts.excuse_blocked_offices(about, &self.views.mail.alerts, self.now);
+        facts.excuse_blocked_offices(target, &self.views.mail.alerts, self.now);
         let sides = if state == ServiceState::Silent {
             Vec::new()
         } else {
@@ -131,7 +131,7 @@ impl<'a> Blocks<'a> {
     /// sources from the time of the alert count too.
     fn passage(
         self,
-        about: &AlertTarget,
+        target: &AlertTarget,
         system: &[IpAddr],
         blocked: usize,
         summary: &Summary,
@@ -140,7 +140,7 @@ impl<'a> Blocks<'a> {
             self.views
                 .mail
                 .alerts
-                .get(&about.id(AlertKind::PhonesBlocked))
+                .get(&target.id(AlertKind::PhonesBlocked))
         } else {
             None
         };
@@ -217,7 +217,7 @@ pub(super) fn list(
     let serving = sensors.systems();
     let now = host.clocks.now().wall;
     let text = query.text.to_lowercase();
-    let mut complete = true;
+    let mut is_complete = true;
     let mut items = Vec::new();
     let address = text.parse::<IpAddr>().ok();
     let systems = {
@@ -232,14 +232,14 @@ pub(super) fn list(
             .servers_with_address()
             .map(|(address, _)| address)
             .collect();
-        let named = query
+        let named_systems = query
             .systems
             .iter()
             .map(|network| (None, addresses_in(*network, &serving, &servers)));
         Vec::from_iter(
             local_servers
                 .map(|server| (Some(server.subject()), addresses_of(server)))
-                .chain(named),
+                .chain(named_systems),
         )
     };
     for (server, addresses) in systems {
@@ -248,7 +248,7 @@ pub(super) fn list(
         };
         let mut phones = sensors.phones(&addresses, now);
         let is_here = server.is_some() || !phones.is_empty();
-        complete &= !is_here || sensors.summary(&addresses, now).phones.is_some();
+        is_complete &= !is_here || sensors.summary(&addresses, now).phones.is_some();
         phones.retain(|phone| {
             address == Some(phone.address.ip())
                 || phone.account.visible().to_lowercase().contains(&text)
@@ -316,7 +316,7 @@ pub(super) fn list(
     PhoneList {
         items,
         total,
-        complete,
+        complete: is_complete,
         failing,
     }
 }

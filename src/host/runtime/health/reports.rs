@@ -99,29 +99,34 @@ impl HealthReports {
         reports.insert(host, (now, Arc::new(health)));
     }
 
-    fn cached_report(&self, host: HostId, within: Duration) -> Option<Arc<HostHealth>> {
+    fn cached_report(&self, host: HostId, max_age: Duration) -> Option<Arc<HostHealth>> {
         let now = self.host.clocks.now().monotonic;
         lock(&self.reports)
             .get(&host)
-            .filter(|(at, _)| now < *at + within)
+            .filter(|(at, _)| now < *at + max_age)
             .map(|(_, report)| Arc::clone(report))
     }
 
     /// Answers another host's request; `None` if the request lacks this module's prefix. It blocks.
     pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
         let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
-        let only_senses = self
+        let is_sensor_only = self
             .host
             .views()
             .hosts
             .get(from)
             .is_none_or(|row| row.role == HostRole::SensorOnly);
         let json = match (request, self.sensors.get()) {
-            _ if only_senses => return Some(Err(Rejection::SensorOnly { host: from }.to_string())),
+            _ if is_sensor_only => {
+                return Some(Err(Rejection::SensorOnly { host: from }.to_string()));
+            }
             (Err(_), _) => return Some(Err("this version does not know the question".to_owned())),
             (_, None) => return Some(Err("this host has just started".to_owned())),
-            (Ok(PeerRequest::Handover(servers, asked)), Some(sensors)) => {
-                let response = self.stores.get().map(|stores| stores.respond(from, &asked));
+            (Ok(PeerRequest::Handover(servers, file_requests)), Some(sensors)) => {
+                let response = self
+                    .stores
+                    .get()
+                    .map(|stores| stores.respond(from, &file_requests));
                 serde_json::to_vec(&(
                     handover::export(&self.host, &self.phone_states, sensors, &servers),
                     response,
@@ -154,10 +159,10 @@ impl HealthReports {
         &self,
         host: HostId,
         request: PeerRequest,
-        within: Duration,
+        time_limit: Duration,
     ) -> Option<T> {
         let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
-        let asking = async {
+        let exchange = async {
             let mut client = self
                 .host
                 .connect(host, self.host.address_of(host)?)
@@ -165,7 +170,7 @@ impl HealthReports {
                 .ok()?;
             client.owner(request.into()).await.ok()
         };
-        serde_json::from_slice(&timeout(within, asking).await.ok()??).ok()
+        serde_json::from_slice(&timeout(time_limit, exchange).await.ok()??).ok()
     }
 }
 

@@ -40,7 +40,7 @@ pub(super) fn policy(
 ) -> Option<TollPolicy> {
     let compute = &views.compute;
     let settings = views.settings.current();
-    let (policy, about) = match system {
+    let (policy, target) = match system {
         RecordedSystem::Server(id) => {
             let server = compute.server(id)?;
             // The home and the format may be known here a moment before the log has them.
@@ -66,20 +66,20 @@ pub(super) fn policy(
         RecordedSystem::Named(network) => {
             let is_judged =
                 settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
-            let about = AlertTarget::named(SubjectKind::System, &network.addr().to_string(), "");
+            let target = AlertTarget::named(SubjectKind::System, &network.addr().to_string(), "");
             (
                 TollPolicy {
                     is_judged,
                     ..TollPolicy::default()
                 },
-                about,
+                target,
             )
         }
     };
     let alerts = &views.mail.alerts;
     let dismissed_at = alerts
         .has_dismissals()
-        .then(|| alerts.dismissed_at(&about.id(AlertKind::TollFraud), now));
+        .then(|| alerts.dismissed_at(&target.id(AlertKind::TollFraud), now));
     let dismissed_at = dismissed_at
         .flatten()
         .unwrap_or_default()
@@ -122,11 +122,11 @@ impl TollWork {
         ) in actions
         {
             if let Some(note) = note {
-                let _told_again_with_its_next_change =
-                    host.inbox.offer(Input::Observe(Observation {
-                        observed_at: now.wall,
-                        fact: note.into(),
-                    }));
+                // If the inbox is full, the note is offered again with its next change.
+                let _ = host.inbox.offer(Input::Observe(Observation {
+                    observed_at: now.wall,
+                    fact: note.into(),
+                }));
             }
             let RecordedSystem::Server(id) = system else {
                 continue;
@@ -161,10 +161,10 @@ impl TollWork {
             }
         }
         self.orders.retain(|id, (orders, request)| {
-            let ended = request
+            let failure = request
                 .take_if(|request| request.is_finished())
                 .and_then(|handle| handle.now_or_never()?.ok()?);
-            self.problem = ended
+            self.problem = failure
                 .map(|problem| (problem, now.monotonic))
                 .or(self.problem.take());
             let Some(server) = views.compute.server(*id).filter(|server| server.is_on) else {
@@ -172,12 +172,12 @@ impl TollWork {
             };
             if request.is_none() && *orders != TollOrders::default() {
                 let definition = run_config(&views.compute, &server.profile, &server.place.pool);
-                let asked =
+                let engine_request =
                     EngineRequest::TollFraud(*id, definition, Box::new(std::mem::take(orders)));
                 *request = Some(tokio::spawn(send_request(
                     engines.clone(),
                     server.profile.name.clone(),
-                    asked,
+                    engine_request,
                 )));
             }
             request.is_some()

@@ -44,8 +44,8 @@ impl Uptime {
         self.since.is_some() || self.down.is_some()
     }
 
-    pub(super) fn see(&mut self, sign: ServiceSample, now: Timestamp) {
-        match sign {
+    pub(super) fn see(&mut self, sample: ServiceSample, now: Timestamp) {
+        match sample {
             ServiceSample::Serves(at) => {
                 let since = *self.since.get_or_insert(at.max(self.last_down));
                 self.down.take_if(|(from, cause)| {

@@ -44,7 +44,7 @@ impl Waking {
         server: &Server,
         dead: &[Connection],
     ) -> Vec<EngineRequest> {
-        let behind = BYTES_BEHIND
+        let bytes_behind = BYTES_BEHIND
             .get(self.rounds % BYTES_BEHIND.len())
             .copied()
             .unwrap_or(1);
@@ -56,19 +56,19 @@ impl Waking {
                    }: &Connection| DeadConnection {
             own: address,
             peer,
-            sequence: sequence.wrapping_sub(behind),
+            sequence: sequence.wrapping_sub(bytes_behind),
             acknowledged,
         };
-        let wake = |some: &[Connection]| {
+        let wake = |batch: &[Connection]| {
             EngineRequest::Wake(
                 server.id,
                 run_config(compute, &server.profile, &server.place.pool),
-                some.iter().map(ack).collect(),
+                batch.iter().map(ack).collect(),
             )
         };
         let was_hidden = resets::hides_boot(compute, server, !dead.is_empty());
-        let first = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(server));
-        first
+        let unhide_request = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(server));
+        unhide_request
             .into_iter()
             .chain(dead.chunks(DeadConnection::MAX).map(wake))
             .collect()

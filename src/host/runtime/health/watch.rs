@@ -87,9 +87,9 @@ impl Watch {
     /// Records the length of the server's current run. Returns whether the run seen at the last
     /// poll has ended.
     pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
-        let has_ended = self.run.is_some_and(|(before, at)| {
+        let has_ended = self.run.is_some_and(|(last_length, at)| {
             length.is_none_or(|length| {
-                length < before || length + SAME_RUN < before + now.saturating_sub(at)
+                length < last_length || length + SAME_RUN < last_length + now.saturating_sub(at)
             })
         });
         if has_ended {
@@ -132,11 +132,11 @@ impl Watch {
             (true, None) if !self.is_unreachable => (self.asked_at, ASK_INTERVAL_WHILE_STARTING),
             (true, answered_at) => (self.asked_at.max(answered_at), ASK_INTERVAL),
         };
-        let is_unnamed = self
+        let is_pbx_name_due = self
             .asked_at
             .is_none_or(|at| at + ASK_INTERVAL_WHILE_BUSY <= now);
-        let is_due =
-            self.run.is_some() && (is_unnamed || last.is_none_or(|last| last + interval <= now));
+        let is_due = self.run.is_some()
+            && (is_pbx_name_due || last.is_none_or(|last| last + interval <= now));
         if is_due {
             self.asked_at = Some(now);
         }
@@ -145,26 +145,28 @@ impl Watch {
 
     /// Records the reply to the last check, unless that check was sent to an earlier run.
     pub(super) fn replied(&mut self, reply: HealthCheckResult) {
-        let Some(asked) = self.asked_at else { return };
+        let Some(asked_at) = self.asked_at else {
+            return;
+        };
         self.is_unreachable = reply == HealthCheckResult::Unknown;
         self.lacks_gateway = reply == HealthCheckResult::WithoutGateway;
         self.has_answered_unknown_sources |= reply == HealthCheckResult::Answered;
         self.nearby_since = reply
             .is_only_nearby()
-            .then(|| self.nearby_since.unwrap_or(asked));
+            .then(|| self.nearby_since.unwrap_or(asked_at));
         match reply {
-            HealthCheckResult::Answered => self.answered(asked),
+            HealthCheckResult::Answered => self.answered(asked_at),
             HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway
-                if self.may_drop_unknown_sources(asked) =>
+                if self.may_drop_unknown_sources(asked_at) =>
             {
-                self.answered(asked)
+                self.answered(asked_at)
             }
             HealthCheckResult::Silent
             | HealthCheckResult::Nearby
             | HealthCheckResult::WithoutGateway
-                if self.answered_at.is_none_or(|at| at < asked) =>
+                if self.answered_at.is_none_or(|at| at < asked_at) =>
             {
-                self.misses = Some((self.misses.map_or(asked, |(first, _)| first), asked));
+                self.misses = Some((self.misses.map_or(asked_at, |(first, _)| first), asked_at));
             }
             HealthCheckResult::Silent
             | HealthCheckResult::Nearby
@@ -194,9 +196,9 @@ impl Watch {
     /// except on a network without a gateway, which cannot be reached from outside.
     pub(super) fn is_answering(&self, now: Duration) -> bool {
         let has_no_outside = self.lacks_gateway && !self.has_answered_unknown_sources;
-        let has_witness = self.phones == Phones::Registered || self.has_served_lately(now);
+        let has_working_phones = self.phones == Phones::Registered || self.has_served_lately(now);
         self.has_answered_lately(now)
-            && (self.nearby_since.is_none() || has_witness || has_no_outside)
+            && (self.nearby_since.is_none() || has_working_phones || has_no_outside)
     }
 
     /// From where the server has recently been reachable.
@@ -296,11 +298,11 @@ impl Watch {
 }
 
 fn keeps_ending(liveness: &ServerLiveness) -> bool {
-    let (count, within) = REPEATED_ENDINGS;
+    let (count, window) = REPEATED_ENDINGS;
     let recent = liveness
         .endings
         .iter()
-        .filter(|ending| Duration::from_millis(ending.ago_millis) < within);
+        .filter(|ending| Duration::from_millis(ending.ago_millis) < window);
     let last_run = Duration::from_millis(
         liveness
             .endings
@@ -514,7 +516,7 @@ mod tests {
 
     #[test]
     fn a_server_keeps_ending_from_its_second_end_until_it_outlives_its_last_run_twice() {
-        let with = |run, endings: &[(u64, u64)]| {
+        let keeps_ending_with = |run, endings: &[(u64, u64)]| {
             let ending = |(ago, ran): &(u64, u64)| RunExit {
                 ago_millis: ago * 1_000,
                 ran_millis: ran * 1_000,
@@ -525,8 +527,13 @@ mod tests {
                 ..liveness(run)
             })
         };
-        assert!(!with(1, &[(2, 1)]) && !with(1, &[(700, 1), (2, 1)]));
-        assert!(with(1, &[(17, 1), (2, 1)]) && !with(45, &[(61, 1), (46, 1)]));
-        assert!(with(170, &[(270, 90), (171, 90)]) && !with(180, &[(280, 90), (181, 90)]));
+        assert!(!keeps_ending_with(1, &[(2, 1)]) && !keeps_ending_with(1, &[(700, 1), (2, 1)]));
+        assert!(
+            keeps_ending_with(1, &[(17, 1), (2, 1)]) && !keeps_ending_with(45, &[(61, 1), (46, 1)])
+        );
+        assert!(
+            keeps_ending_with(170, &[(270, 90), (171, 90)])
+                && !keeps_ending_with(180, &[(280, 90), (181, 90)])
+        );
     }
 }

@@ -42,8 +42,8 @@ impl BackgroundTask for DirectAlertTask {
             self.alerts.update(&findings, now);
             self.save().await;
         }
-        let [mail, post] = Channel::ALL.map(|channel| self.alerts.next(channel, now));
-        let results = join(self.send(&mail), self.send(&post)).await;
+        let [mail, webhook] = Channel::ALL.map(|channel| self.alerts.next(channel, now));
+        let results = join(self.send(&mail), self.send(&webhook)).await;
         if let Err(Undelivered {
             retry_after: Some(pause),
             ..
@@ -51,9 +51,10 @@ impl BackgroundTask for DirectAlertTask {
         {
             self.alerts.defer_webhook(pause, host.clocks.now().wall);
         }
-        for (tried, result) in [(mail, results.0), (post, results.1)] {
-            let failure = result.as_ref().err().map(|failed| failed.setback);
-            self.alerts.record(&tried, failure, host.clocks.now().wall);
+        for (messages, result) in [(mail, results.0), (webhook, results.1)] {
+            let failure = result.as_ref().err().map(|undelivered| undelivered.setback);
+            self.alerts
+                .record(&messages, failure, host.clocks.now().wall);
             if let Err(Undelivered { reason, .. }) = result {
                 tracing::warn!(reason, "a direct alert was not delivered");
                 self.error = Some(reason);

@@ -98,14 +98,14 @@ impl Delivery for Notifier {
             let _permit = self.tests.acquire().await;
             let at = self.host.clocks.system();
             let mut dialogue = Vec::new();
-            let dispatch = MailDeliveryOptions {
+            let options = MailDeliveryOptions {
                 to: &to,
                 id: self.message_id(at, "test"),
                 at,
                 within: TEST_MAIL_TIMEOUT,
             };
             let sent = self
-                .send_over_smtp(&server, dispatch, &rendered, &mut dialogue)
+                .send_over_smtp(&server, options, &rendered, &mut dialogue)
                 .await;
             DeliveryTest {
                 dialogue,
@@ -259,16 +259,21 @@ impl Notifier {
     async fn send_over_smtp(
         &self,
         server: &MailServer,
-        MailDeliveryOptions { to, id, at, within }: MailDeliveryOptions<'_>,
+        MailDeliveryOptions {
+            to,
+            id,
+            at,
+            within: timeout,
+        }: MailDeliveryOptions<'_>,
         rendered: &RenderedMail,
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         let started = self.host.clocks.now().monotonic;
-        let kept = self
+        let cached = self
             .token()
             .take()
-            .filter(|kept| kept.server == *server && started < kept.until);
-        let (password, until) = match kept {
+            .filter(|cached| cached.server == *server && started < cached.until);
+        let (password, until) = match cached {
             Some(KeptToken { text, until, .. }) => (Some(text), Some(until)),
             None => self
                 .password_or_token(server, started)
@@ -285,7 +290,7 @@ impl Notifier {
             id: &id,
             at,
         };
-        self.fetcher().send_mail(mail, within, dialogue).await?;
+        self.fetcher().send_mail(mail, timeout, dialogue).await?;
         *self.token() = password.zip(until).map(|(text, until)| KeptToken {
             server: server.clone(),
             text,

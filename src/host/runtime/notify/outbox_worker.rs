@@ -128,14 +128,14 @@ impl OutboxWorker {
     /// happens after a crash.
     fn interrupted_attempt_event(&self) -> Option<MailEvent> {
         let views = self.notifier.host.views();
-        let this = self.notifier.host.identity.host;
+        let local_host = self.notifier.host.identity.host;
         let mut attempts = views
             .mail
             .outbox
             .queue(self.channel)
             .waiting()
             .filter_map(Message::attempt);
-        let attempt = attempts.find(|attempt| attempt.host == this)?;
+        let attempt = attempts.find(|attempt| attempt.host == local_host)?;
         Some(
             MessageFailed {
                 attempt,

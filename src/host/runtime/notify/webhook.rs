@@ -50,26 +50,26 @@ pub(super) fn undelivered(reason: &Reason, attempt: u32, now: Timestamp) -> Unde
     } else {
         return Undelivered::by_server(reason);
     };
-    let said = format!("the server says {status}");
+    let description = format!("the server says {status}");
     match (status, retry_after) {
         (_, Some(until)) => Undelivered {
             retry_after: Some(until.since(now)),
-            ..Undelivered::by_server(said)
+            ..Undelivered::by_server(description)
         },
         (
             StatusCode::BAD_REQUEST
             | StatusCode::PAYLOAD_TOO_LARGE
             | StatusCode::UNPROCESSABLE_ENTITY,
             _,
-        ) => Undelivered::permanent(format!("{said}; check the webhook's form")),
+        ) => Undelivered::permanent(format!("{description}; check the webhook's form")),
         (StatusCode::NOT_FOUND | StatusCode::GONE, _) => Undelivered {
             retry_after: (attempt >= ATTEMPTS_IN_ORDER).then_some(GONE_PAUSE),
-            ..Undelivered::by_server(format!("{said}; check the webhook's URL"))
+            ..Undelivered::by_server(format!("{description}; check the webhook's URL"))
         },
         (StatusCode::INTERNAL_SERVER_ERROR, _) if attempt >= ATTEMPTS_IN_ORDER => {
-            Undelivered::temporary(said)
+            Undelivered::temporary(description)
         }
-        _ => Undelivered::by_server(said),
+        _ => Undelivered::by_server(description),
     }
 }
 
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn a_refused_message_holds_up_no_other_and_a_pause_is_kept() {
-        let meaning = |status, retry_after: Option<&str>, attempt| {
+        let classify = |status, retry_after: Option<&str>, attempt| {
             let status = StatusCode::from_u16(status).unwrap();
             let reason = Reason::Declined {
                 status,
@@ -154,21 +154,21 @@ mod tests {
             } = undelivered(&reason, attempt, Timestamp::ZERO);
             (setback.name(), retry_after.map(|pause| pause.as_secs()))
         };
-        assert_eq!(meaning(429, Some("600"), 1), ("server", Some(600)));
+        assert_eq!(classify(429, Some("600"), 1), ("server", Some(600)));
         assert_eq!(
-            meaning(503, Some("Thu, 01 Jan 1970 00:02:00 GMT"), 1),
+            classify(503, Some("Thu, 01 Jan 1970 00:02:00 GMT"), 1),
             ("server", Some(120))
         );
-        assert_eq!(meaning(400, None, 1), ("final", None));
+        assert_eq!(classify(400, None, 1), ("final", None));
         assert_eq!(
-            [2, 3].map(|attempt| meaning(500, None, attempt).0),
+            [2, 3].map(|attempt| classify(500, None, attempt).0),
             ["server", "message"]
         );
         assert_eq!(
-            [2, 3].map(|attempt| meaning(404, None, attempt).1),
+            [2, 3].map(|attempt| classify(404, None, attempt).1),
             [None, Some(3_600)]
         );
-        assert_eq!(meaning(502, None, 9), ("server", None));
+        assert_eq!(classify(502, None, 9), ("server", None));
     }
 
     #[test]

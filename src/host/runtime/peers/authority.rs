@@ -29,16 +29,16 @@ const MARK_BYTES: usize = 8;
 /// Lists the trusted CAs: first those in the host's own file that are not retired, then those that
 /// the log has added.
 pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
-    let held: Result<Vec<CertificateDer<'static>>, _> =
+    let from_file: Result<Vec<CertificateDer<'static>>, _> =
         CertificateDer::pem_slice_iter(file).collect();
-    let held = held.context("read the authorities from PEM")?;
+    let from_file = from_file.context("read the authorities from PEM")?;
     let added = trust
         .added
         .iter()
         .map(|der| CertificateDer::from(der.clone()));
     let mut pem = String::new();
     let mut seen = Vec::new();
-    for certificate in held.into_iter().chain(added) {
+    for certificate in from_file.into_iter().chain(added) {
         let hash = key_hash(&certificate).context("read an authority's key")?;
         if !trust.retired.contains(&hash) && !seen.contains(&hash) {
             seen.push(hash);
@@ -58,10 +58,10 @@ pub(crate) fn newest(trust: &Trust) -> Option<[u8; 32]> {
 
 /// The cross-signed certificate that links this CA to its predecessor; `None` for the first CA.
 pub(crate) fn link(trust: &Trust, signer: [u8; 32]) -> Option<String> {
-    let named = trust.added.iter().find(|der| {
+    let certificate = trust.added.iter().find(|der| {
         key_hash(&CertificateDer::from((*der).clone())).is_ok_and(|hash| hash == signer)
     });
-    named.map(|der| certificate_pem(der))
+    certificate.map(|der| certificate_pem(der))
 }
 
 /// The key hashes of all authorities in PEM, the oldest first.
@@ -106,15 +106,15 @@ impl KeyFile {
         }
         match rename(&prepared, &self.0) {
             Err(_) if self.hash() == Some(newest) => Ok(()),
-            done => done,
+            result => result,
         }
     }
 
     /// The path at which a prepared key is stored until the log has its CA.
     fn prepared_path(&self, hash: &[u8; 32]) -> PathBuf {
-        let mark = data_encoding::HEXLOWER.encode(hash.split_at(MARK_BYTES).0);
+        let hash_prefix = data_encoding::HEXLOWER.encode(hash.split_at(MARK_BYTES).0);
         let mut name = self.0.as_os_str().to_owned();
-        name.push(format!(".{mark}.new"));
+        name.push(format!(".{hash_prefix}.new"));
         PathBuf::from(name)
     }
 
@@ -164,20 +164,24 @@ mod tests {
         let mut trust = Trust::default();
         assert_eq!(merged(first.as_bytes(), &trust).unwrap(), first.as_bytes());
         trust.added.push(two.certificate);
-        let both = merged(first.as_bytes(), &trust).unwrap();
+        let merged_pem = merged(first.as_bytes(), &trust).unwrap();
         assert_eq!(
-            String::from_utf8(both.clone()).unwrap(),
+            String::from_utf8(merged_pem.clone()).unwrap(),
             format!("{first}{second}")
         );
-        assert_eq!(merged(&both, &trust).unwrap(), both, "once each");
+        assert_eq!(
+            merged(&merged_pem, &trust).unwrap(),
+            merged_pem,
+            "once each"
+        );
         assert_eq!(
             (newest(&trust), link(&trust, hash)),
             (Some(hash), Some(second.clone()))
         );
-        let old = hashes(&both).unwrap()[0];
+        let old = hashes(&merged_pem).unwrap()[0];
         assert_eq!(link(&trust, old), None);
         trust.retired = BTreeSet::from([old]);
-        assert_eq!(merged(&both, &trust).unwrap(), second.as_bytes());
+        assert_eq!(merged(&merged_pem, &trust).unwrap(), second.as_bytes());
     }
 
     #[test]
@@ -223,14 +227,14 @@ mod tests {
         let (first, first_key) = Authority::first(CLUSTER).unwrap();
         let one = Authority::load(CLUSTER, first, first_key.clone()).unwrap();
         let two = one.make_successor(CLUSTER, NOW).unwrap();
-        let never = one.make_successor(CLUSTER, NOW).unwrap();
+        let unused_authority = one.make_successor(CLUSTER, NOW).unwrap();
         std::fs::write(&file.0, "half of a key").unwrap();
         assert!(!file.is_current(&Trust::default()), "it is fetched again");
         file.install(&first_key).unwrap();
         assert!(file.is_current(&Trust::default()));
         let before = file.hash();
         file.prepare(&two.key_pem).unwrap();
-        file.prepare(&never.key_pem).unwrap();
+        file.prepare(&unused_authority.key_pem).unwrap();
         file.adopt(&Trust::default()).unwrap();
         assert_eq!(file.hash(), before);
         let trust = Trust {

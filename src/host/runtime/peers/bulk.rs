@@ -85,13 +85,13 @@ impl BulkSource for Source {
     }
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
-        if let Some(by) = request.strip_prefix(WANTS_AUTHORITY) {
-            return self.rotate(from, wire::actor(by).into());
+        if let Some(caller_bytes) = request.strip_prefix(WANTS_AUTHORITY) {
+            return self.rotate(from, wire::actor(caller_bytes).into());
         }
-        if let Some(by) = request.strip_prefix(WANTS_AUTHORITY_AS) {
+        if let Some(caller_bytes) = request.strip_prefix(WANTS_AUTHORITY_AS) {
             return self.rotate(
                 from,
-                wire::decode_caller(by).map_err(|error| error.to_string())?,
+                wire::decode_caller(caller_bytes).map_err(|error| error.to_string())?,
             );
         }
         if let Some(answer) = self.vault.answer(from, &request) {
@@ -133,7 +133,7 @@ impl BulkSource for Source {
 impl Source {
     /// Creates a new CA at another host's request. Sensor-only hosts are refused here: the leader
     /// submits the command as its own, so the rules cannot see which host asked.
-    fn rotate(&self, from: HostId, by: Caller) -> Result<Bytes, String> {
+    fn rotate(&self, from: HostId, caller: Caller) -> Result<Bytes, String> {
         if self
             .host
             .views()
@@ -144,7 +144,7 @@ impl Source {
             return Err(Rejection::SensorOnly { host: from }.to_string());
         }
         self.tokio
-            .block_on(self.enrolment.rotate(by))
+            .block_on(self.enrolment.rotate(caller))
             .map(|key_hash| Bytes::copy_from_slice(&key_hash))
     }
 }
@@ -158,7 +158,7 @@ pub(crate) async fn ask_for_authority(
 ) -> anyhow::Result<[u8; 32]> {
     let mut client = host.connect(leader, address).await?;
     let request = match wire::encode_caller(by) {
-        Some(caller) => [WANTS_AUTHORITY_AS, &caller].concat(),
+        Some(encoded_caller) => [WANTS_AUTHORITY_AS, &encoded_caller].concat(),
         None => [WANTS_AUTHORITY, &wire::actor_bytes(&by.actor)].concat(),
     };
     let answer = client.owner(request.into()).await?;

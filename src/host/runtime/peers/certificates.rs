@@ -115,15 +115,18 @@ impl CertificateTask {
         let mut tls = self.host.certificate.tls()?;
         let trusted = authority::merged(&tls.ca_pem, &trust)?;
         if trusted != tls.ca_pem {
-            let before = authority::hashes(&tls.ca_pem)?;
+            let old_hashes = authority::hashes(&tls.ca_pem)?;
             tls.ca_pem = trusted;
             self.peers
                 .set_tls(&tls)
                 .context("trust other authorities")?;
             self.host.certificate.replace_authorities(&tls.ca_pem)?;
-            let now = authority::hashes(&tls.ca_pem)?;
-            tracing::info!(authorities = now.len(), "the trusted authorities changed");
-            if before.iter().any(|hash| !now.contains(hash)) {
+            let new_hashes = authority::hashes(&tls.ca_pem)?;
+            tracing::info!(
+                authorities = new_hashes.len(),
+                "the trusted authorities changed"
+            );
+            if old_hashes.iter().any(|hash| !new_hashes.contains(hash)) {
                 self.peers.reconnect();
             }
         }
@@ -146,17 +149,18 @@ impl CertificateTask {
 
     async fn poll(&self) -> anyhow::Result<Duration> {
         let tls = self.host.certificate.tls()?;
-        let made = valid_from(&tls.cert_pem).context("read the certificate's age")?;
+        let issued_at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         // A certificate that is not valid yet was signed while the clock was ahead.
         let now = self.host.clocks.system();
-        let is_due = now.since(made) >= RENEW_AFTER || now < made || self.lacks_address(&tls);
+        let is_due =
+            now.since(issued_at) >= RENEW_AFTER || now < issued_at || self.lacks_address(&tls);
         let newest = authority::newest(&self.host.state.trust.borrow());
-        let is_of_another =
+        let has_old_signer =
             newest.is_some() && self.host.state.certificates.borrow().signer != newest;
-        if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
+        if !is_due && has_old_signer && !self.does_the_leader_sign_with(newest) {
             return Ok(POLL_INTERVAL_URGENT);
         }
-        if !is_due && !is_of_another {
+        if !is_due && !has_old_signer {
             return Ok(POLL_INTERVAL);
         }
         let key = HostKey::generate()?;
@@ -174,37 +178,38 @@ impl CertificateTask {
             &[tls.ca_pem, ca_pem].concat(),
             &self.host.state.trust.borrow(),
         )?;
-        let next = PeerTls {
+        let new_tls = PeerTls {
             ca_pem,
             cert_pem,
             key_pem: key.pem().into_bytes(),
         };
         // Check that peers would accept the new certificate. If not, keep the old one, which is
         // valid for weeks.
-        let signer = authority_of(&next.cert_pem, &next.ca_pem, UnixTime::now())?;
+        let signer = authority_of(&new_tls.cert_pem, &new_tls.ca_pem, UnixTime::now())?;
         ensure!(
             signer.is_some(),
             "the new certificate is not good now: compare this host's clock with the leader's"
         );
         // Fails if key and certificate do not match, or if it names another host.
         self.peers
-            .set_tls(&next)
+            .set_tls(&new_tls)
             .context("use the new certificate")?;
-        self.host.certificate.replace(&next)?;
+        self.host.certificate.replace(&new_tls)?;
         if let Some(console) = &self.console {
             console
-                .set(&next.cert_pem, &next.key_pem)
+                .set(&new_tls.cert_pem, &new_tls.key_pem)
                 .context("show the new certificate to browsers")?;
         }
-        self.publish_certificates(&next)?;
+        self.publish_certificates(&new_tls)?;
         if was_out_of_date
-            && valid_from(&next.cert_pem).is_some_and(|made| now.since(made) >= RENEW_AFTER)
+            && valid_from(&new_tls.cert_pem)
+                .is_some_and(|issued_at| now.since(issued_at) >= RENEW_AFTER)
         {
             tracing::info!("using a stopgap until a leader signs");
             return Ok(POLL_INTERVAL_SHORT);
         }
         tracing::info!("certificate renewed");
-        Ok(if is_of_another {
+        Ok(if has_old_signer {
             POLL_INTERVAL_URGENT
         } else {
             POLL_INTERVAL
@@ -272,13 +277,13 @@ impl CertificateTask {
                 .context("nobody leads now");
         }
         let members = self.host.peers();
-        let asked = leader
+        let candidates = leader
             .and_then(|leader| members.get_key_value(&leader))
             .into_iter()
             .chain(&members);
         let mut refusal = None;
-        let mut last = None;
-        for (member, address) in asked.take(MAX_ASKED) {
+        let mut last_error = None;
+        for (member, address) in candidates.take(MAX_ASKED) {
             let address = self.host.paths.route(*member, *address);
             match join::renew(tls, self.host.identity.cluster, this_host, address, key).await {
                 Ok(Certified::Elsewhere { .. }) => {}
@@ -287,10 +292,10 @@ impl CertificateTask {
                     refusal = refusal.or(Some(reason))
                 }
                 Ok(answer) => return issued(answer)?.context("nobody leads now"),
-                Err(error) => last = Some(error),
+                Err(error) => last_error = Some(error),
             }
         }
-        match (refusal, last) {
+        match (refusal, last_error) {
             (Some(reason), _) => bail!("no host signs now: {reason}"),
             (None, Some(error)) => Err(error.into()),
             (None, None) => bail!("no host signs now"),
@@ -312,6 +317,7 @@ fn issued(answer: Certified) -> anyhow::Result<Option<(Vec<u8>, Vec<u8>)>> {
 
 /// Whether a certificate has this `iPAddress` among its names (RFC 5280, section 4.2.1.6).
 fn names_address(pem: &[u8], address: IpAddr) -> bool {
+    // 0x87 is the DER tag of an `iPAddress` name. Its length and the address follow.
     let name = match address {
         IpAddr::V4(address) => [&[0x87, 4], address.octets().as_slice()].concat(),
         IpAddr::V6(address) => [&[0x87, 16], address.octets().as_slice()].concat(),
@@ -364,18 +370,18 @@ fn time_in(der: &[u8]) -> Option<Timestamp> {
 /// Splits off the first DER element: its tag, its contents, and the remaining bytes.
 fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (tag, rest) = der.split_first()?;
-    let (first, rest) = rest.split_first()?;
-    let (length, rest) = match first {
-        0..=0x7f => (usize::from(*first), rest),
+    let (length_byte, rest) = rest.split_first()?;
+    let (length, rest) = match length_byte {
+        0..=0x7f => (usize::from(*length_byte), rest),
         _ => {
-            let (bytes, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
+            let (bytes, rest) = rest.split_at_checked(usize::from(length_byte & 0x7f))?;
             let fold =
                 |length: usize, byte: &u8| length.checked_mul(256)?.checked_add(usize::from(*byte));
             (bytes.iter().try_fold(0, fold)?, rest)
         }
     };
-    let (contents, behind) = rest.split_at_checked(length)?;
-    Some((*tag, contents, behind))
+    let (contents, remaining) = rest.split_at_checked(length)?;
+    Some((*tag, contents, remaining))
 }
 
 #[cfg(test)]

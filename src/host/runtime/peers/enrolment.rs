@@ -182,13 +182,13 @@ impl EnrolmentService {
         // A joining host that repeats its request is already recorded with this address, which is
         // no conflict.
         let joiner = self.row(|row| row.token == Some(token)).map(|row| row.host);
-        let taken = self
+        let occupant = self
             .members()
             .into_iter()
-            .find(|(host, _, held)| *held == address && Some(*host) != joiner);
+            .find(|(host, _, member_address)| *member_address == address && Some(*host) != joiner);
         // Ignore a host with the same name: the cluster's rule decides whether the machine may
         // replace it.
-        taken.filter(|(_, name, _)| *name != details.name).map_or(Ok(()), |(host, name, _)| {
+        occupant.filter(|(_, name, _)| *name != details.name).map_or(Ok(()), |(host, name, _)| {
             let advice = format!(
                 "choose another address or port, or add `--name {name}` if this machine was that host"
             );
@@ -211,7 +211,7 @@ impl EnrolmentService {
     /// Creates the next CA, and returns the hash of its key. Only the leader does this.
     pub(crate) async fn rotate(&self, by: Caller) -> Result<[u8; 32], String> {
         // Allow one rotation at a time: two would each change the state that the other has checked.
-        let Ok(_alone) = self.rotating.try_lock() else {
+        let Ok(_rotation_guard) = self.rotating.try_lock() else {
             return Err(
                 "an authority is being made just now; look at `palisade cluster authority list`"
                     .to_owned(),
@@ -328,8 +328,8 @@ impl EnrolmentService {
         if leader == self.host.identity.host {
             return Ok(());
         }
-        let said = self.row(|row| row.host == leader).and_then(|row| row.peer);
-        Err(self.host.addresses.of(leader, said).map_or_else(
+        let logged_address = self.row(|row| row.host == leader).and_then(|row| row.peer);
+        Err(self.host.addresses.of(leader, logged_address).map_or_else(
             || refused("this host does not lead, and does not know where the leader is"),
             |address| Certified::Elsewhere { address },
         ))
@@ -382,31 +382,37 @@ impl EnrolmentService {
 
     fn verifier(&self, token: JoinTokenId) -> Option<[u8; 32]> {
         let views = self.host.views();
-        views.join_tokens.get(token).map(|known| known.verifier)
+        views
+            .join_tokens
+            .get(token)
+            .map(|join_token| join_token.verifier)
     }
 
-    fn row(&self, wanted: impl Fn(&HostRow) -> bool) -> Option<HostRow> {
+    fn row(&self, matches: impl Fn(&HostRow) -> bool) -> Option<HostRow> {
         let views = self.host.views();
-        views.hosts.rows().find(|row| wanted(row)).cloned()
+        views.hosts.rows().find(|row| matches(row)).cloned()
     }
 
     /// All hosts of the cluster that have an address: the one in the log, or else the configured
     /// one.
     fn members(&self) -> Vec<(HostId, String, SocketAddr)> {
         let views = self.host.views();
-        let known = views
+        let in_log = views
             .hosts
             .rows()
             .filter(|row| row.state != HostState::Removed);
-        let known = known.map(|row| (row.host, row.name.visible(), row.peer));
-        let unknown = self
+        let in_log = in_log.map(|row| (row.host, row.name.visible(), row.peer));
+        let only_configured = self
             .host
             .addresses
             .names
             .iter()
             .filter(|(host, _)| views.hosts.get(**host).is_none());
-        let all = known.chain(unknown.map(|(host, name)| (*host, name.clone(), None)));
-        all.filter_map(|(host, name, said)| Some((host, name, self.host.addresses.of(host, said)?)))
+        let members = in_log.chain(only_configured.map(|(host, name)| (*host, name.clone(), None)));
+        members
+            .filter_map(|(host, name, logged_address)| {
+                Some((host, name, self.host.addresses.of(host, logged_address)?))
+            })
             .collect()
     }
 }

@@ -34,13 +34,13 @@ impl BackgroundTask for FileSyncTask {
     const NAME: &'static str = "file_sync";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let named = self.host.views().named_files();
+        let referenced = self.host.views().named_files();
         let now = self.host.clocks.now().monotonic;
-        if named == self.known && now < self.next {
+        if referenced == self.known && now < self.next {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         let mut problem = None;
-        for (digest, size) in &named {
+        for (digest, size) in &referenced {
             let file = SharedFile {
                 digest: *digest,
                 size: *size,
@@ -55,8 +55,8 @@ impl BackgroundTask for FileSyncTask {
                 problem = Some(format!("file {digest}: {error}"));
             }
         }
-        self.remove_others(&named).await;
-        self.known = named;
+        self.remove_others(&referenced).await;
+        self.known = referenced;
         self.next = self.host.clocks.now().monotonic + RETRY_INTERVAL;
         let next = Next::OnLogOrAfter(RETRY_INTERVAL);
         problem.map_or(BackgroundTaskOutcome::ok(next), |problem| {
@@ -75,10 +75,10 @@ impl FileSyncTask {
         }
     }
 
-    async fn remove_others(&self, named: &BTreeMap<FileDigest, u64>) {
+    async fn remove_others(&self, referenced: &BTreeMap<FileDigest, u64>) {
         let files = Arc::clone(&self.shared_files);
-        let named = named.keys().copied().collect::<BTreeSet<_>>();
-        if let Ok(1..) = tokio::task::spawn_blocking(move || files.keep_only(&named)).await {
+        let referenced = referenced.keys().copied().collect::<BTreeSet<_>>();
+        if let Ok(1..) = tokio::task::spawn_blocking(move || files.keep_only(&referenced)).await {
             tracing::info!("removed unused files");
         }
     }
@@ -86,7 +86,7 @@ impl FileSyncTask {
     /// Fetches a file from the first host that has it.
     async fn fetch(&self, file: SharedFile) -> anyhow::Result<()> {
         let peers = self.host.peers();
-        let mut failed = anyhow::anyhow!("there is no other host");
+        let mut last_error = anyhow::anyhow!("there is no other host");
         for (host, address) in peers {
             match self.fetch_from(host, address, file).await {
                 Ok(bytes) => {
@@ -96,10 +96,10 @@ impl FileSyncTask {
                     self.host.wake_background_tasks();
                     return Ok(());
                 }
-                Err(error) => failed = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(failed)
+        Err(last_error)
     }
 
     async fn fetch_from(

@@ -107,12 +107,12 @@ impl PathTracker {
 /// Selects the addresses to announce. The first address of each device comes first, since the
 /// transport accepts only a few.
 fn choose(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) -> Vec<IpAddr> {
-    let fits = |address: &&IpAddr| {
+    let is_eligible = |address: &&IpAddr| {
         allowed.allows(**address) && is_routable(**address) && !excluded.contains(address)
     };
     let mut ranked: Vec<(usize, &IpAddr)> = devices
         .iter()
-        .flat_map(|device| device.addresses.iter().filter(fits).enumerate())
+        .flat_map(|device| device.addresses.iter().filter(is_eligible).enumerate())
         .collect();
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, address)| *address).collect()
@@ -134,9 +134,9 @@ fn to_text(further: &AlternateAddresses) -> String {
 
 fn from_text(text: &str) -> AlternateAddresses {
     let host = |line: &str| {
-        let mut words = line.split(' ');
-        let host = HostId::new(words.next()?.parse().ok()?);
-        Some((host, words.filter_map(|word| word.parse().ok()).collect()))
+        let mut fields = line.split(' ');
+        let host = HostId::new(fields.next()?.parse().ok()?);
+        Some((host, fields.filter_map(|word| word.parse().ok()).collect()))
     };
     text.lines().filter_map(host).collect()
 }

@@ -89,7 +89,7 @@ impl RecordSources for PeerRepairSources<'_> {
 impl node::seal::repair::RepairSources for PeerRepairSources<'_> {
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
         let this = &*self;
-        let reached = this.peers.iter().filter_map(move |(peer, address)| {
+        let connected_sources = this.peers.iter().filter_map(move |(peer, address)| {
             tracing::info!(%peer, "fetching the damaged parts of a chapter");
             let connected = this.tokio.block_on(this.connect(*peer, *address));
             let client = connected
@@ -101,6 +101,6 @@ impl node::seal::repair::RepairSources for PeerRepairSources<'_> {
             });
             Some(repair_source)
         });
-        Box::new(reached)
+        Box::new(connected_sources)
     }
 }

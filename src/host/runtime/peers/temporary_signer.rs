@@ -66,14 +66,14 @@ impl TemporarySigner {
     /// that has never run.
     fn subject(&self, host: HostId) -> anyhow::Result<Subject> {
         let cluster = self.host.identity.cluster;
-        let known = &self.host.addresses;
+        let configured = &self.host.addresses;
         let Some(row) = self.host.views().hosts.get(host).cloned() else {
-            let name = known
+            let name = configured
                 .names
                 .get(&host)
                 .context("the host is not in the log")?
                 .clone();
-            let addresses = known
+            let addresses = configured
                 .of(host, None)
                 .iter()
                 .map(|address| address.ip())
@@ -91,8 +91,8 @@ impl TemporarySigner {
         );
         // A joining host's address counts only if the host has connected from it. It is then among
         // the addresses in its row.
-        let founder = if row.token.is_none() {
-            known.of(host, row.peer)
+        let founder_address = if row.token.is_none() {
+            configured.of(host, row.peer)
         } else {
             None
         };
@@ -100,7 +100,7 @@ impl TemporarySigner {
             .addresses
             .iter()
             .copied()
-            .chain(founder.map(|address| address.ip()))
+            .chain(founder_address.map(|address| address.ip()))
             .collect();
         Ok(Subject {
             cluster,

@@ -20,11 +20,11 @@ const PROCESSES_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {
     let earlier = Machine::read();
-    let asking = timeout(
+    let processes_request = timeout(
         PROCESSES_TIMEOUT,
         engines.execute(EngineRequest::BusiestProcesses),
     );
-    let (answer, ()) = join(asking, sleep(CPU_SAMPLE_TIME)).await;
+    let (answer, ()) = join(processes_request, sleep(CPU_SAMPLE_TIME)).await;
     let load = Machine::read().load_since(&earlier);
     let Ok(Ok(EngineResponse::BusiestProcesses(BusiestProcesses {
         processes,

@@ -32,14 +32,13 @@ impl Machine {
 
     /// The load, with the use of the processors since an earlier reading.
     pub(super) fn load_since(&self, earlier: &Self) -> HostLoad {
-        let permille =
-            self.ticks
-                .zip(earlier.ticks)
-                .and_then(|((busy, all), (was_busy, was_all))| {
-                    busy.checked_sub(was_busy)?
-                        .saturating_mul(1_000)
-                        .checked_div(all.checked_sub(was_all)?)
-                });
+        let permille = self.ticks.zip(earlier.ticks).and_then(
+            |((busy, total), (earlier_busy, earlier_total))| {
+                busy.checked_sub(earlier_busy)?
+                    .saturating_mul(1_000)
+                    .checked_div(total.checked_sub(earlier_total)?)
+            },
+        );
         HostLoad {
             cpu_percent: permille.map(|permille| permille.min(1_000) as f64 / 10.0),
             ..self.load.clone()

@@ -48,6 +48,8 @@ impl Rates {
                 .try_into()
                 .ok()
         };
+        // CPU time per 10,000 µs is in ten-thousandths of a processor. Bytes per 8 s are bits per
+        // second.
         let values = Values {
             cpu: growth(|counters| counters.cpu_micros, 10_000),
             memory_bytes: reading.counters.memory_bytes,

@@ -122,19 +122,19 @@ impl MetricsReports {
         {
             return Some(Err(Rejection::SensorOnly { host: from }.to_string()));
         }
-        let this = self.host.identity.host;
+        let local_host = self.host.identity.host;
         let json = match request {
             Err(_) => return Some(Err("this version does not know the question".to_owned())),
             Ok(PeerRequest::History(server, step)) => {
-                serde_json::to_vec(&self.history(this, server, step).await)
+                serde_json::to_vec(&self.history(local_host, server, step).await)
             }
             Ok(PeerRequest::HostHistory(step)) => {
-                serde_json::to_vec(&self.host_history(this, step).await)
+                serde_json::to_vec(&self.host_history(local_host, step).await)
             }
-            Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(this).await),
-            Ok(PeerRequest::Memory) => serde_json::to_vec(&self.memory(this).await),
-            Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(this).await),
-            Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(this).await),
+            Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(local_host).await),
+            Ok(PeerRequest::Memory) => serde_json::to_vec(&self.memory(local_host).await),
+            Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(local_host).await),
+            Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(local_host).await),
         };
         Some(json.map(Bytes::from).map_err(|error| error.to_string()))
     }
@@ -143,10 +143,10 @@ impl MetricsReports {
         &self,
         host: HostId,
         request: PeerRequest,
-        within: Duration,
+        time_limit: Duration,
     ) -> Option<T> {
         let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
-        let asking = async {
+        let exchange = async {
             let mut client = self
                 .host
                 .connect(host, self.host.address_of(host)?)
@@ -154,7 +154,7 @@ impl MetricsReports {
                 .ok()?;
             client.owner(request.into()).await.ok()
         };
-        serde_json::from_slice(&timeout(within, asking).await.ok()??).ok()
+        serde_json::from_slice(&timeout(time_limit, exchange).await.ok()??).ok()
     }
 
     /// Caches a host's load, or returns the cached one if `load` is `None`.

@@ -272,7 +272,7 @@ impl Ring {
 
     pub(crate) fn gaps(&self, now: Timestamp) -> Gaps {
         Gaps([HistoryStep::Minute, HistoryStep::Hour].map(|step| {
-            let lacks =
+            let is_missing =
                 Vec::from_iter(window(now, step).map(|number| self.get(step, number).is_none()));
             let word = |bits: &[bool]| {
                 bits.iter()
@@ -280,7 +280,7 @@ impl Ring {
             };
             (
                 window(now, step).start,
-                lacks.chunks(u32::BITS as usize).map(word).collect(),
+                is_missing.chunks(u32::BITS as usize).map(word).collect(),
             )
         }))
     }
@@ -289,10 +289,10 @@ impl Ring {
     /// included, since both hosts measure a part of the minute of a move.
     pub(crate) fn history(
         &self,
-        Gaps([of_minutes, of_hours]): &Gaps,
+        Gaps([minute_gaps, hour_gaps]): &Gaps,
         now: Timestamp,
     ) -> (History, bool) {
-        let fills = |(first, words): &(u32, Vec<u32>), point: &Point| {
+        let fills_gap = |(first, words): &(u32, Vec<u32>), point: &Point| {
             let bit = |index: u32| {
                 Some(words.get((index / u32::BITS) as usize)? >> (index % u32::BITS) & 1)
             };
@@ -301,9 +301,10 @@ impl Ring {
         let mut minutes = self.points(HistoryStep::Minute, now);
         let mut hours = self.points(HistoryStep::Hour, now);
         let last = minutes.last().map_or(0, |point| point.number);
-        hours.retain(|point| fills(of_hours, point));
-        let has_changed = !hours.is_empty() || minutes.iter().any(|point| fills(of_minutes, point));
-        minutes.retain(|point| fills(of_minutes, point) || last <= point.number + 1);
+        hours.retain(|point| fills_gap(hour_gaps, point));
+        let has_changed =
+            !hours.is_empty() || minutes.iter().any(|point| fills_gap(minute_gaps, point));
+        minutes.retain(|point| fills_gap(minute_gaps, point) || last <= point.number + 1);
         (History { minutes, hours }, has_changed)
     }
 

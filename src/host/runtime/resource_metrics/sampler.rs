@@ -98,24 +98,25 @@ impl SamplerTask {
     }
 
     fn follow_servers(&mut self) {
-        let this = self.shared.host.identity.host;
+        let local_host = self.shared.host.identity.host;
         let views = self.shared.host.views();
         let mut former = std::mem::take(&mut self.servers);
         for server in views
             .compute
             .servers()
-            .filter(|server| server.place.host == this)
+            .filter(|server| server.place.host == local_host)
         {
             let since = server.condition.1;
-            let same = former
+            let unchanged = former
                 .remove(&server.id)
                 .filter(|server| server.since == since);
-            let changed = || Sampled {
+            let fresh_state = || Sampled {
                 since,
                 rates: Rates::default(),
                 early: (2, Duration::ZERO),
             };
-            self.servers.insert(server.id, same.unwrap_or_else(changed));
+            self.servers
+                .insert(server.id, unchanged.unwrap_or_else(fresh_state));
         }
         self.latest
             .servers
@@ -158,14 +159,14 @@ impl SamplerTask {
                 counters,
             });
             // If a new minute begins between the two early samples, the second one is postponed.
-            let left = server
+            let samples_left = server
                 .early
                 .0
                 .saturating_sub((server.early.1 <= monotonic).into());
-            server.early = (left, monotonic + SECOND_SAMPLE_AFTER);
-            if let Some(seen) = health.servers.get(&id.to_string()) {
-                sample.values.phones = seen.service.phones.map(u64::from);
-                sample.values.calls = seen.service.calls.map(u64::from);
+            server.early = (samples_left, monotonic + SECOND_SAMPLE_AFTER);
+            if let Some(server_health) = health.servers.get(&id.to_string()) {
+                sample.values.phones = server_health.service.phones.map(u64::from);
+                sample.values.calls = server_health.service.calls.map(u64::from);
             }
             self.latest
                 .servers
@@ -189,12 +190,12 @@ impl SamplerTask {
                     .is_some_and(|server| server.place.host == host.identity.host)
             };
             let samples = samples.into_iter().filter(|(id, _)| is_here(*id));
-            samples.fold(None, |failed, (id, sample)| {
-                store.record(id, sample).err().or(failed)
+            samples.fold(None, |last_error, (id, sample)| {
+                store.record(id, sample).err().or(last_error)
             })
         });
-        let failed = writing.await.flatten();
-        self.problem = failed
+        let last_error = writing.await.flatten();
+        self.problem = last_error
             .map(|error| format!("write a history into the data directory's `figures`: {error}"));
     }
 
@@ -231,12 +232,12 @@ impl SamplerTask {
 
     fn time_to_next_sample(&self) -> Duration {
         let now = self.shared.host.clocks.now();
-        let began =
+        let minute_start =
             Timestamp::from_seconds(u64::from(self.last.0.unwrap_or_default()) * MINUTE.as_secs());
         let early = self.servers.values().filter(|server| server.early.0 > 0);
         let early = early.map(|server| server.early.1.saturating_sub(now.monotonic));
         early.fold(
-            began.after(MINUTE).since(now.wall).min(MINUTE),
+            minute_start.after(MINUTE).since(now.wall).min(MINUTE),
             Duration::min,
         )
     }

@@ -61,7 +61,8 @@ impl Store {
             .custom_flags(NO_LINK)
             .open(self.path(owner))
         {
-            let _as_far_as_it_goes = file.take(RING_BYTES as u64).read_to_end(&mut bytes);
+            // After an error, the unread rest is filled with zeros, which are gaps.
+            let _ = file.take(RING_BYTES as u64).read_to_end(&mut bytes);
         }
         bytes.resize(RING_BYTES, 0);
         Ring(bytes)

@@ -132,7 +132,7 @@ impl UsageTask {
 
     /// How often to read the counters, and how often to save.
     fn pace(&self) -> (Duration, Duration) {
-        let this = self.shared.host.identity.host;
+        let local_host = self.shared.host.identity.host;
         let views = self.shared.host.views();
         let compute = &views.compute;
         let is_settled = |state| {
@@ -141,7 +141,9 @@ impl UsageTask {
                 ServerPhase::Running | ServerPhase::Stopped | ServerPhase::Failed
             )
         };
-        let mut local_servers = compute.servers().filter(|server| server.place.host == this);
+        let mut local_servers = compute
+            .servers()
+            .filter(|server| server.place.host == local_host);
         if local_servers.any(|server| !is_settled(compute.state_of(server))) {
             (READ_CHANGING_INTERVAL, READ_EVERY)
         } else if compute.servers().any(|server| server.is_on)
@@ -166,19 +168,19 @@ impl UsageTask {
     /// one.
     async fn read(&mut self) {
         let host = Arc::clone(&self.shared.host);
-        let this = self.shared.host.identity.host;
+        let local_host = self.shared.host.identity.host;
         let cluster = host.cluster();
         let is_current = cluster.leader.is_some()
             && cluster.staleness < CUT_OFF_AFTER
             && cluster.commit <= cluster.applied;
-        if !is_current || host.views().compute.host(this).is_none() {
+        if !is_current || host.views().compute.host(local_host).is_none() {
             return;
         }
         let local_servers = Vec::from_iter(
             host.views()
                 .compute
                 .servers()
-                .filter(|server| server.place.host == this)
+                .filter(|server| server.place.host == local_host)
                 .map(|server| server.id),
         );
         let Some(counters) = self.counters(local_servers).await else {
@@ -187,31 +189,35 @@ impl UsageTask {
         self.report_volumes(&counters).await;
         let health = self.health.own_report();
         let views = host.views();
-        let mut readings = readings(&views.compute, this, &counters);
+        let mut readings = readings(&views.compute, local_host, &counters);
         for reading in &mut readings {
-            let seen = health.servers.get(&reading.subject.id.to_string());
-            (reading.phones, reading.calls) = seen.map_or((None, None), |seen| {
-                (seen.service.phones, seen.service.calls)
+            let server_health = health.servers.get(&reading.subject.id.to_string());
+            (reading.phones, reading.calls) = server_health.map_or((None, None), |server_health| {
+                (server_health.service.phones, server_health.service.calls)
             });
         }
         let book = views.compute.usage();
-        self.meter.open.forget_recorded(this, book);
+        self.meter.open.forget_recorded(local_host, book);
         let clocks = Clocks {
             wall: host.clocks.now().wall,
             boot: &self.boot,
             uptime: engines::since_boot(),
         };
-        self.meter
-            .advance(&readings, clocks, book.calendar(), book.next_day(this));
+        self.meter.advance(
+            &readings,
+            clocks,
+            book.calendar(),
+            book.next_day(local_host),
+        );
     }
 
     /// Reports one volume that has grown beyond what its customer's quota has counted, or has
     /// shrunk back.
     async fn report_volumes(&self, counters: &BTreeMap<ServerId, Counters>) {
-        let changes = {
+        let size_report = {
             let compute = &self.shared.host.views().compute;
-            let mut sizes = counters.iter().filter_map(|(id, other_counters)| {
-                Some((compute.server(*id)?, other_counters.volume_bytes?))
+            let mut sizes = counters.iter().filter_map(|(id, server_counters)| {
+                Some((compute.server(*id)?, server_counters.volume_bytes?))
             });
             sizes
                 .find(|(server, bytes)| compute.is_size_unrecorded(server, *bytes))
@@ -220,7 +226,7 @@ impl UsageTask {
                     bytes,
                 })
         };
-        if let Some(report) = changes {
+        if let Some(report) = size_report {
             let command = CommandBody::compute(ComputeCommand::Report(report));
             // If the report is lost, the next reading repeats it.
             drop(
@@ -284,8 +290,8 @@ impl UsageTask {
     /// answer are skipped, and their last copies are kept.
     async fn fetch_copies(&mut self) {
         let host = Arc::clone(&self.shared.host);
-        let this = host.identity.host;
-        let asked = {
+        let local_host = host.identity.host;
+        let peers = {
             let views = host.views();
             let is_peer = |id: HostId| {
                 views
@@ -308,18 +314,18 @@ impl UsageTask {
             let may_keep = is_peer(host.identity.host);
             Vec::from_iter(next.filter(|id| may_keep && views.compute.host(*id).is_some()))
         };
-        let answers = join_all(asked.iter().map(|id| self.shared.open_usage(*id))).await;
-        for (from, answer) in asked.into_iter().zip(answers) {
+        let answers = join_all(peers.iter().map(|id| self.shared.open_usage(*id))).await;
+        for (from, answer) in peers.into_iter().zip(answers) {
             self.copies.extend(
                 answer
                     .into_iter()
                     .flatten()
-                    .filter(|(of, _)| *of == from && *of != this),
+                    .filter(|(owner, _)| *owner == from && *owner != local_host),
             );
         }
         let views = host.views();
-        self.copies.retain(|of, days| {
-            days.forget_recorded(*of, views.compute.usage());
+        self.copies.retain(|owner, days| {
+            days.forget_recorded(*owner, views.compute.usage());
             !days.is_empty()
         });
     }
@@ -341,17 +347,17 @@ impl UsageTask {
         } else {
             now
         };
-        let of_others =
+        let reports_for_others =
             self.copies
                 .iter()
-                .filter_map(|(of, days)| match views.hosts.get(*of)?.state {
+                .filter_map(|(owner, days)| match views.hosts.get(*owner)?.state {
                     HostState::Active => None,
                     HostState::Inactive { .. } => {
-                        days.report(*of, book, calendar.day_of(now.before(STAND_IN_AFTER)))
+                        days.report(*owner, book, calendar.day_of(now.before(STAND_IN_AFTER)))
                     }
-                    HostState::Removed => days.report(*of, book, calendar.day_of(now).next()),
+                    HostState::Removed => days.report(*owner, book, calendar.day_of(now).next()),
                 });
-        local_report.into_iter().chain(of_others).collect()
+        local_report.into_iter().chain(reports_for_others).collect()
     }
 }
 
@@ -362,7 +368,7 @@ fn readings(
     host: HostId,
     counters: &BTreeMap<ServerId, Counters>,
 ) -> Vec<Reading> {
-    let nothing = |subject| Reading {
+    let empty_reading = |subject| Reading {
         subject,
         counters: Counters::default(),
         memory_limit_bytes: 0,
@@ -370,18 +376,18 @@ fn readings(
         phones: None,
         calls: None,
     };
-    let of_server = |(id, counters): (&ServerId, &Counters)| {
+    let server_reading = |(id, counters): (&ServerId, &Counters)| {
         let server = compute.server(*id)?;
         Some((
             *id,
             Reading {
                 counters: *counters,
                 memory_limit_bytes: server.profile.memory_bytes,
-                ..nothing(server.subject())
+                ..empty_reading(server.subject())
             },
         ))
     };
-    let mut readings = BTreeMap::from_iter(counters.iter().filter_map(of_server));
+    let mut readings = BTreeMap::from_iter(counters.iter().filter_map(server_reading));
     for point in compute.points().filter(|point| point.place.host == host) {
         let is_kept =
             compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.server).is_some();
@@ -406,7 +412,7 @@ fn readings(
                 .unwrap_or(0);
             readings
                 .entry(point.server)
-                .or_insert_with(|| nothing(subject))
+                .or_insert_with(|| empty_reading(subject))
                 .backup_bytes += bytes;
         }
     }

@@ -47,8 +47,8 @@ impl BackgroundTask for SecretKeyTask {
             self.spent = spent;
             let checked = self.check().await.map_err(|error| format!("{error:#}"));
             self.next = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
-            let before = std::mem::replace(&mut self.problem, checked.err());
-            if before != self.problem
+            let previous_problem = std::mem::replace(&mut self.problem, checked.err());
+            if previous_problem != self.problem
                 && let Some(problem) = &self.problem
             {
                 tracing::warn!("{problem}");

@@ -123,22 +123,22 @@ impl KeyStore {
     /// needed.
     fn wrapping(&mut self) -> anyhow::Result<Key> {
         let path = &self.wrapping_key;
-        let shown = self.wrapping_key.display();
+        let path_text = self.wrapping_key.display();
         if !path
             .try_exists()
-            .with_context(|| format!("look for {shown}"))?
+            .with_context(|| format!("look for {path_text}"))?
         {
-            let new = path.with_extension("new");
-            write(&new, &random::<KEY_BYTES>()?).with_context(|| {
-                format!("create {shown} (in a read-only folder, provide it: 32 random bytes)")
+            let temporary_path = path.with_extension("new");
+            write(&temporary_path, &random::<KEY_BYTES>()?).with_context(|| {
+                format!("create {path_text} (in a read-only folder, provide it: 32 random bytes)")
             })?;
-            StdDisk.rename(&new, path)?;
+            StdDisk.rename(&temporary_path, path)?;
             File::open(path.with_file_name("."))?.sync_all()?;
         }
-        let bytes = fs::read(path).with_context(|| format!("read {shown}"))?;
+        let bytes = fs::read(path).with_context(|| format!("read {path_text}"))?;
         let key = bytes.try_into().ok().map(Key);
         key.with_context(|| {
-            format!("{shown} does not have {KEY_BYTES} bytes; restore it or remove it")
+            format!("{path_text} does not have {KEY_BYTES} bytes; restore it or remove it")
         })
     }
 }

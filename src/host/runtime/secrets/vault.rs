@@ -146,11 +146,11 @@ impl Vault {
     pub(crate) async fn whole_url(
         &self,
         feed: Option<&Text>,
-        held: &Text,
+        stored_url: &Text,
         sealed: Option<Sealed>,
     ) -> Result<String, String> {
         let Some(sealed) = sealed else {
-            return Ok(held.visible());
+            return Ok(stored_url.visible());
         };
         let purpose = UrlSealed::purpose(feed);
         match self.open(sealed, purpose.clone()).await {
@@ -215,7 +215,7 @@ impl Vault {
         &self,
         work: impl Future<Output = anyhow::Result<T>>,
     ) -> Result<T, SecretError> {
-        let done = async {
+        let guarded_work = async {
             ensure!(
                 self.host.overview().is_some(),
                 "this host has just started; try again"
@@ -226,7 +226,8 @@ impl Vault {
                 .ok()
                 .context("the other hosts did not answer in time; try again")?
         };
-        done.await
+        guarded_work
+            .await
             .map_err(|error| SecretError(format!("{error:#}")))
     }
 
@@ -242,13 +243,13 @@ impl Vault {
             )));
         }
         let voters = self.voters();
-        let mut have = BTreeSet::from([self.host.identity.host]);
+        let mut hosts_with_key = BTreeSet::from([self.host.identity.host]);
         let mut reasons = String::new();
-        while 2 * voters.intersection(&have).count() <= voters.len() {
+        while 2 * voters.intersection(&hosts_with_key).count() <= voters.len() {
             match answers.next().await.transpose()? {
-                Some(Ok(Ok(host))) => _ = have.insert(host),
+                Some(Ok(Ok(host))) => _ = hosts_with_key.insert(host),
                 Some(Ok(Err(error))) => reasons.push_str(&format!("; {error:#}")),
-                Some(Err(_late)) => {}
+                Some(Err(_timeout)) => {}
                 None => bail!(
                     "a majority of the hosts must be up, and upgraded, to store a secret{reasons}"
                 ),

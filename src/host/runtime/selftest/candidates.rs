@@ -40,13 +40,13 @@ impl Known<'_> {
     /// The systems to test, configured ones first, at most [`MAX_REPORTED`].
     pub(super) fn candidates(&self) -> Vec<Candidate> {
         let ports = || self.sip_ports.iter().map(|range| range.first);
-        let first = ports().next().unwrap_or(SIP);
-        let named = self
+        let default_port = ports().next().unwrap_or(SIP);
+        let configured = self
             .config
             .systems
             .iter()
-            .map(|(address, port)| (*address, port.unwrap_or(first)));
-        let named = named.map(|system| Candidate {
+            .map(|(address, port)| (*address, port.unwrap_or(default_port)));
+        let configured = configured.map(|system| Candidate {
             system: system.into(),
             is_expected: true,
         });
@@ -71,10 +71,10 @@ impl Known<'_> {
         let others = others
             .chain(on_host)
             .filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
-        let mut known = BTreeSet::new();
-        named
+        let mut listed = BTreeSet::new();
+        configured
             .chain(others)
-            .filter(|candidate| known.insert(candidate.system))
+            .filter(|candidate| listed.insert(candidate.system))
             .take(MAX_REPORTED)
             .collect()
     }
@@ -83,11 +83,11 @@ impl Known<'_> {
     /// systems, such as carriers, which must not get requests. If no networks are configured, the
     /// systems on directly connected networks count as guests.
     fn belongs_here(&self, address: IpAddr) -> bool {
-        let named = &self.config.networks;
-        let networks = if named.is_empty() {
+        let configured = &self.config.networks;
+        let networks = if configured.is_empty() {
             &self.connected
         } else {
-            named
+            configured
         };
         networks.iter().any(|network| network.contains(&address))
     }

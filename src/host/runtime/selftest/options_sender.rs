@@ -62,27 +62,27 @@ impl OptionsSender {
         sip_ports: &[PortRange],
     ) -> Result<Vec<SystemAnswer>, String> {
         let sockets = self.sockets(from, question).await?;
-        let mut heard = Vec::new();
-        let mut open = BTreeMap::new();
+        let mut answers = Vec::new();
+        let mut unanswered = BTreeMap::new();
         for &(number, system) in &question.systems {
             let source = may_ask(system, sip_ports).and_then(|()| sockets.source_towards(system));
             let refusal = source.as_ref().err().cloned().unwrap_or_default();
             let source = source.ok();
             if let Some(source) = source {
-                open.insert(number, (system, source));
+                unanswered.insert(number, (system, source));
             }
-            heard.push(SystemAnswer {
+            answers.push(SystemAnswer {
                 number,
                 has_answered: false,
                 source,
                 refusal,
             });
         }
-        let answered = sockets.converse(question.round, open).await;
-        for heard in heard.iter_mut() {
-            heard.has_answered = answered.contains(&heard.number);
+        let answered = sockets.converse(question.round, unanswered).await;
+        for answers in answers.iter_mut() {
+            answers.has_answered = answered.contains(&answers.number);
         }
-        Ok(heard)
+        Ok(answers)
     }
 
     /// Returns the sockets of this test. They are closed after `KEPT_FOR`, or when the host starts
@@ -103,7 +103,7 @@ impl OptionsSender {
             if let Some(sockets) = client
                 .sockets
                 .as_ref()
-                .filter(|known| known.token == question.token)
+                .filter(|sockets| sockets.token == question.token)
             {
                 return Ok(Arc::clone(sockets));
             }
@@ -120,11 +120,11 @@ impl OptionsSender {
     }
 
     /// Replaces a host's sockets, if they belong to this test.
-    fn keep(&self, host: HostId, sockets: Option<Arc<Sockets>>, only_if: Option<[u8; 16]>) {
+    fn keep(&self, host: HostId, sockets: Option<Arc<Sockets>>, only_if_token: Option<[u8; 16]>) {
         let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let client = clients.entry(host).or_default();
-        let held = client.sockets.as_ref().map(|known| known.token);
-        if only_if.is_none() || only_if == held {
+        let current_token = client.sockets.as_ref().map(|current| current.token);
+        if only_if_token.is_none() || only_if_token == current_token {
             client.sockets = sockets;
         }
     }
@@ -170,7 +170,7 @@ impl Sockets {
         let port = self
             .of(address)
             .and_then(|socket| socket.local_addr().ok())
-            .map(|other_address| other_address.port());
+            .map(|local_address| local_address.port());
         port.map(|port| SocketAddr::new(address, port))
             .ok_or_else(|| "no socket of that family".to_owned())
     }
@@ -180,11 +180,11 @@ impl Sockets {
     async fn converse(
         &self,
         round: u32,
-        mut open: BTreeMap<u32, (SocketAddr, SocketAddr)>,
+        mut unanswered: BTreeMap<u32, (SocketAddr, SocketAddr)>,
     ) -> BTreeSet<u32> {
         let mut answered = BTreeSet::new();
         for send in 0..SENDS {
-            for (number, (system, source)) in &open {
+            for (number, (system, source)) in &unanswered {
                 let question = OptionsRequest {
                     token: &self.token,
                     round,
@@ -197,15 +197,15 @@ impl Sockets {
                 }
             }
             let until = Instant::now() + TIMEOUT;
-            while !open.is_empty() {
+            while !unanswered.is_empty() {
                 let Some(number) = self.answer(round, until).await else {
                     break;
                 };
-                if open.remove(&number).is_some() {
+                if unanswered.remove(&number).is_some() {
                     answered.insert(number);
                 }
             }
-            if open.is_empty() {
+            if unanswered.is_empty() {
                 break;
             }
         }
@@ -214,23 +214,24 @@ impl Sockets {
 
     /// Waits for the next answer, and returns the number of the system that sent it.
     async fn answer(&self, round: u32, until: Instant) -> Option<u32> {
-        let mut one = [0; MAX_ANSWER];
-        let mut other = [0; MAX_ANSWER];
+        let mut v4_buffer = [0; MAX_ANSWER];
+        let mut v6_buffer = [0; MAX_ANSWER];
         loop {
             let (length, bytes) = timeout_at(until, async {
                 tokio::select! {
-                    length = receive(self.v4.as_ref(), &mut one) => (length, true),
-                    length = receive(self.v6.as_ref(), &mut other) => (length, false),
+                    length = receive(self.v4.as_ref(), &mut v4_buffer) => (length, true),
+                    length = receive(self.v6.as_ref(), &mut v6_buffer) => (length, false),
                 }
             })
             .await
             .ok()?;
-            let bytes = if bytes { &one } else { &other };
+            let bytes = if bytes { &v4_buffer } else { &v6_buffer };
             let answer = bytes
                 .get(..length)
                 .filter(|answer| answer.starts_with(b"SIP/2.0 "));
-            if let Some((at, number)) = answer.and_then(|answer| numbers_of(answer, &self.token))
-                && at == round
+            if let Some((answer_round, number)) =
+                answer.and_then(|answer| numbers_of(answer, &self.token))
+                && answer_round == round
             {
                 return Some(number);
             }
@@ -253,9 +254,9 @@ async fn receive(socket: Option<&UdpSocket>, bytes: &mut [u8]) -> usize {
 
 /// The round and the system's number in a request or answer with this token.
 pub(super) fn numbers_of(message: &[u8], token: &[u8; 16]) -> Option<(u32, u32)> {
-    let begin = format!("{CALL_ID}{}-", hex(token));
-    let at = memchr::memmem::find(message, begin.as_bytes())?;
-    let rest = message.get(at + begin.len()..)?;
+    let prefix = format!("{CALL_ID}{}-", hex(token));
+    let at = memchr::memmem::find(message, prefix.as_bytes())?;
+    let rest = message.get(at + prefix.len()..)?;
     let end = rest
         .iter()
         .position(|byte| !byte.is_ascii_digit() && *byte != b'-')?;
@@ -345,22 +346,22 @@ struct Allowance {
 
 impl Allowance {
     fn take(&mut self, count: u32, now: Instant) -> bool {
-        let passed = self
+        let elapsed_seconds = self
             .at
             .map_or(0, |at| now.saturating_duration_since(at).as_secs());
-        let more = u32::try_from(passed)
+        let refill = u32::try_from(elapsed_seconds)
             .unwrap_or(u32::MAX)
             .saturating_mul(MORE_EACH_SECOND);
-        if self.at.is_none() || more != 0 {
+        if self.at.is_none() || refill != 0 {
             self.at = Some(now);
         }
-        self.used = self.used.saturating_sub(more);
+        self.used = self.used.saturating_sub(refill);
         let used = self.used.saturating_add(count);
-        let may = used <= MOST_AT_ONCE;
-        if may {
+        let is_allowed = used <= MOST_AT_ONCE;
+        if is_allowed {
             self.used = used;
         }
-        may
+        is_allowed
     }
 }
 

@@ -39,71 +39,72 @@ pub(super) async fn test(
     actions: &mut impl TestActions,
     systems: &[(u32, SocketAddr)],
 ) -> anyhow::Result<Vec<TestedSystem>> {
-    let mut ended = BTreeMap::new();
-    let first = actions.ask(1, systems).await?;
-    let (answered, silent): (Vec<_>, Vec<_>) = first.iter().partition(|heard| heard.has_answered);
-    for heard in silent {
-        let detail = if heard.refusal.is_empty() {
+    let mut results = BTreeMap::new();
+    let first_round = actions.ask(1, systems).await?;
+    let (answered, silent): (Vec<_>, Vec<_>) =
+        first_round.iter().partition(|answer| answer.has_answered);
+    for answer in silent {
+        let detail = if answer.refusal.is_empty() {
             "it does not answer OPTIONS"
         } else {
-            &heard.refusal
+            &answer.refusal
         };
-        ended.insert(
-            heard.number,
+        results.insert(
+            answer.number,
             (Some(TestOutcome::Unanswered), detail.to_owned()),
         );
     }
     let passed = actions.passed(&answered).await;
-    for heard in &answered {
-        if passed.get(&heard.number).is_none_or(BTreeSet::is_empty) {
+    for answer in &answered {
+        if passed.get(&answer.number).is_none_or(BTreeSet::is_empty) {
             let detail = "the packets do not pass this host";
-            ended.insert(heard.number, (None, detail.to_owned()));
+            results.insert(answer.number, (None, detail.to_owned()));
         }
     }
     let sources: BTreeSet<SocketAddr> = passed.values().flatten().copied().collect();
     let refusal = drop_all(actions, &sources).await;
-    let open = |ended: &BTreeMap<u32, _>| -> Vec<(u32, SocketAddr)> {
+    let undecided = |results: &BTreeMap<u32, _>| -> Vec<(u32, SocketAddr)> {
         systems
             .iter()
-            .filter(|(number, _)| !ended.contains_key(number))
+            .filter(|(number, _)| !results.contains_key(number))
             .copied()
             .collect()
     };
-    let left = open(&ended);
-    let second = match &refusal {
-        None if !left.is_empty() => actions.ask(2, &left).await,
+    let remaining = undecided(&results);
+    let second_round = match &refusal {
+        None if !remaining.is_empty() => actions.ask(2, &remaining).await,
         None | Some(_) => Ok(Vec::new()),
     };
     // End the drops before anything can fail, since this host needs to reach the tester.
-    let lifted = lift_all(actions, &sources).await;
+    let lift_error = lift_all(actions, &sources).await;
     if let Some(reason) = refusal {
-        for (number, _) in &left {
-            ended.insert(*number, (Some(TestOutcome::Unprotected), reason.clone()));
+        for (number, _) in &remaining {
+            results.insert(*number, (Some(TestOutcome::Unprotected), reason.clone()));
         }
     }
-    for heard in second?.iter().filter(|heard| heard.has_answered) {
+    for answer in second_round?.iter().filter(|answer| answer.has_answered) {
         let detail = "packets reach it past the firewall; firewall.devices must name the device that they come in on";
-        ended.insert(
-            heard.number,
+        results.insert(
+            answer.number,
             (Some(TestOutcome::Unprotected), detail.to_owned()),
         );
     }
-    let left = open(&ended);
-    let third = if left.is_empty() {
+    let remaining = undecided(&results);
+    let third_round = if remaining.is_empty() {
         Vec::new()
     } else {
-        actions.ask(3, &left).await?
+        actions.ask(3, &remaining).await?
     };
-    for heard in third {
-        let (outcome, detail) = match (heard.has_answered, &lifted) {
+    for answer in third_round {
+        let (outcome, detail) = match (answer.has_answered, &lift_error) {
             (true, _) => (TestOutcome::Passed, String::new()),
             (false, None) => (TestOutcome::SilentAfterwards, String::new()),
             (false, Some(reason)) => (TestOutcome::SilentAfterwards, reason.clone()),
         };
-        ended.insert(heard.number, (Some(outcome), detail));
+        results.insert(answer.number, (Some(outcome), detail));
     }
     let tested = systems.iter().filter_map(|(number, system)| {
-        let (outcome, detail) = ended.remove(number)?;
+        let (outcome, detail) = results.remove(number)?;
         Some(TestedSystem {
             system: *system,
             outcome,
@@ -131,11 +132,11 @@ async fn lift_all(
     actions: &mut impl TestActions,
     sources: &BTreeSet<SocketAddr>,
 ) -> Option<String> {
-    let mut failed = None;
+    let mut first_error = None;
     for source in sources {
-        failed = failed.or(actions.lift(*source).await.err());
+        first_error = first_error.or(actions.lift(*source).await.err());
     }
-    failed
+    first_error
 }
 
 #[cfg(test)]
@@ -183,7 +184,7 @@ mod tests {
             systems: &[(u32, SocketAddr)],
         ) -> anyhow::Result<Vec<SystemAnswer>> {
             self.rounds.push((round, systems.len()));
-            let heard = systems.iter().map(|(number, _)| {
+            let answers = systems.iter().map(|(number, _)| {
                 let behaviour = self.behaviours[usize::try_from(*number).unwrap()];
                 let refusal = if behaviour == Behaviour::Refused {
                     "not a SIP port"
@@ -199,20 +200,20 @@ mod tests {
                     refusal,
                 }
             });
-            Ok(heard.collect())
+            Ok(answers.collect())
         }
 
         async fn passed(
             &mut self,
             answered: &[&SystemAnswer],
         ) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
-            let is_here = |heard: &&&SystemAnswer| {
-                self.behaviours[usize::try_from(heard.number).unwrap()] != Behaviour::Elsewhere
+            let is_here = |answer: &&&SystemAnswer| {
+                self.behaviours[usize::try_from(answer.number).unwrap()] != Behaviour::Elsewhere
             };
             answered
                 .iter()
                 .filter(is_here)
-                .map(|heard| (heard.number, [SOURCE].into()))
+                .map(|answer| (answer.number, [SOURCE].into()))
                 .collect()
         }
 

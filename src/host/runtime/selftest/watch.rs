@@ -55,9 +55,9 @@ impl Watch {
             seen: Arc::default(),
             workers: Vec::new(),
         };
-        let wanted = Wanted { ports, token };
+        let settings = Wanted { ports, token };
         for device in devices.iter().take(MAX_DEVICES) {
-            let started = workers.start(&WorkerRole::Selftest(device.clone()), &wanted, None);
+            let started = workers.start(&WorkerRole::Selftest(device.clone()), &settings, None);
             if let Err(error) = started.and_then(|worker| watch.follow(worker)) {
                 let error = format!("{error:#}");
                 tracing::warn!(
@@ -119,13 +119,13 @@ pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
         mut commands,
         mut reports,
     } = starting.confine()?;
-    let closed = std::thread::Builder::new().spawn(move || commands.receive::<()>())?;
-    while !closed.is_finished() {
-        if let Some(question) = capture
+    let close_waiter = std::thread::Builder::new().spawn(move || commands.receive::<()>())?;
+    while !close_waiter.is_finished() {
+        if let Some(request) = capture
             .next()?
             .and_then(|frame| question_in(&frame, &token))
         {
-            reports.send(&question)?;
+            reports.send(&request)?;
         }
     }
     Ok(())

@@ -58,8 +58,8 @@ pub(super) fn follow(
     let mut running: BTreeMap<String, (BridgeSensor, JoinHandle<()>)> = BTreeMap::new();
     while !shared.is_stopped() {
         std::thread::park_timeout(POLL_INTERVAL);
-        let now = Some(host.views().compute.revision());
-        if std::mem::replace(&mut revision, now) != now {
+        let current_revision = Some(host.views().compute.revision());
+        if std::mem::replace(&mut revision, current_revision) != current_revision {
             bridges = wanted(&host.views().compute, host.identity.host);
             for (sensor, _) in running.values() {
                 sensor
@@ -76,12 +76,12 @@ pub(super) fn follow(
             .into_iter()
             .filter(|tunnelled_bridge| bridges.contains(tunnelled_bridge))
         {
-            let free = (0..WorkerRole::MAX_BRIDGES)
+            let free_number = (0..WorkerRole::MAX_BRIDGES)
                 .find(|number| running.values().all(|(sensor, _)| sensor.number != *number));
             if running.contains_key(&bridge) {
                 continue;
             }
-            let Some(number) = free else { continue };
+            let Some(number) = free_number else { continue };
             let sensor = BridgeSensor {
                 bridge: bridge.clone(),
                 number,

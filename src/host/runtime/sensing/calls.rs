@@ -240,12 +240,12 @@ impl CallRecords {
     pub(crate) fn step(&self, step: Step) -> io::Result<bool> {
         let mut store = self.store();
         let now = step.now;
-        let (harvests, left) = self.recordings().follow(step);
+        let (batches, closed_folders) = self.recordings().follow(step);
         let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else {
             return Ok(false);
         };
-        let behind = self.recordings().behind(store);
-        for (folder, pending_records, mut skipped) in harvests {
+        let outdated_trends = self.recordings().behind(store);
+        for (folder, pending_records, mut skipped) in batches {
             let records = pending_records.of_calls.len()
                 + pending_records.of_accounts.len()
                 + pending_records.ended.len();
@@ -262,10 +262,10 @@ impl CallRecords {
                 .and(outcome)
                 .map(|has_written| has_written || records > 0);
         }
-        for folder in left.iter() {
+        for folder in closed_folders.iter() {
             store.seal(folder);
         }
-        for (system, settings) in behind {
+        for (system, settings) in outdated_trends {
             let stored = Trend::stored(
                 &Search::new(store, &settings.folder, settings.retention, now),
                 now,
@@ -319,20 +319,21 @@ impl Recordings {
     ) -> (Vec<(Folder, PendingRecords, u64)>, Vec<Folder>) {
         self.now = now;
         let has_left = |system: &RecordedSystem, recording: &mut Recording| {
-            let same = systems
+            let unchanged_settings = systems
                 .get(system)
                 .filter(|settings| settings.folder == recording.settings.folder);
-            same.map(|settings| recording.settings.clone_from(settings))
+            unchanged_settings
+                .map(|settings| recording.settings.clone_from(settings))
                 .is_none()
         };
-        let mut gone = Vec::new();
+        let mut removed = Vec::new();
         for (system, mut recording) in self.systems.extract_if(.., has_left) {
             if cut.contains(&system) {
                 recording.ledger.cut()
             } else {
                 recording.ledger.interrupt(Timestamp::MAX)
             }
-            gone.push(recording);
+            removed.push(recording);
         }
         for (system, settings) in systems {
             self.systems.entry(system).or_insert_with(|| Recording {
@@ -383,13 +384,14 @@ impl Recordings {
                 .record_audio(audio.get(system)?, &recording.settings.addresses, now);
             Some(&mut recording.ledger)
         }));
-        let all = self.systems.values_mut().chain(&mut gone);
-        let harvests = all
+        let recordings = self.systems.values_mut().chain(&mut removed);
+        let batches = recordings
             .filter_map(|recording| recording.pending_records(&mut self.uplink, now))
             .collect();
         (
-            harvests,
-            gone.into_iter()
+            batches,
+            removed
+                .into_iter()
                 .map(|recording| recording.settings.folder)
                 .collect(),
         )

@@ -48,7 +48,7 @@ pub(crate) struct CoverageHints {
 impl CoverageHints {
     pub(crate) fn note(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
         self.held
-            .retain(|coverage_hint, held| is_recent(*coverage_hint, *held, now));
+            .retain(|coverage_hint, seen| is_recent(*coverage_hint, *seen, now));
         for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
             self.held
                 .entry(*coverage_hint)
@@ -58,7 +58,7 @@ impl CoverageHints {
                 })
                 .last = now;
             if self.held.len() > MAX_COVERAGE_HINTS
-                && let Some((&oldest, _)) = self.held.iter().min_by_key(|(_, held)| held.last)
+                && let Some((&oldest, _)) = self.held.iter().min_by_key(|(_, seen)| seen.last)
             {
                 self.held.remove(&oldest);
             }
@@ -82,8 +82,8 @@ impl CoverageHints {
 
     /// Records whether the kernel has accepted the filter of this sensor. Returns whether that has
     /// changed.
-    pub(super) fn note_filter(&mut self, sensor: usize, set: Result<(), String>) -> bool {
-        match set {
+    pub(super) fn note_filter(&mut self, sensor: usize, result: Result<(), String>) -> bool {
+        match result {
             Ok(()) => self.unfiltered.remove(&sensor).is_some(),
             Err(why) => self.unfiltered.insert(sensor, why).is_none(),
         }
@@ -100,9 +100,9 @@ impl CoverageHints {
     }
 
     /// Counts reports that were accepted.
-    pub(crate) const fn count_reports(&mut self, new: u64, now: Timestamp) {
-        if new > 0 {
-            self.reports = self.reports.saturating_add(new);
+    pub(crate) const fn count_reports(&mut self, count: u64, now: Timestamp) {
+        if count > 0 {
+            self.reports = self.reports.saturating_add(count);
             self.last_report = Some(now);
         }
     }
@@ -140,9 +140,9 @@ impl CoverageHints {
         } else {
             REPORT_TAKES
         };
-        let port = |(coverage_hint, held)| {
+        let port = |(coverage_hint, seen)| {
             if let Coverage::Encrypted(port) = coverage_hint {
-                Some((port, held))
+                Some((port, seen))
             } else {
                 None
             }
@@ -167,7 +167,7 @@ impl CoverageHints {
         };
         let unseen = ports
             .iter()
-            .filter(|(port, held)| delay <= now.since(held.first) && !is_reported(port.ip()));
+            .filter(|(port, seen)| delay <= now.since(seen.first) && !is_reported(port.ip()));
         let unseen = named(unseen.map(|(port, _)| port.to_string()).collect())?;
         let advice = match reports.first() {
             None => "Set sensor.hep in palisade.toml, and let the system report there over HEP"
@@ -208,7 +208,7 @@ impl CoverageHints {
 
     /// The warning about SIP on ports that this policy does not watch.
     pub(crate) fn ports_warning(&self, policy: &Policy, now: Timestamp) -> Option<String> {
-        let has = |ranges: &[PortRange], port| {
+        let contains_port = |ranges: &[PortRange], port| {
             ranges
                 .iter()
                 .any(|range| (range.first..=range.last).contains(&port))
@@ -224,7 +224,7 @@ impl CoverageHints {
             .filter_map(|(coverage_hint, _)| match coverage_hint {
                 Coverage::UnwatchedUdp(system) => Some(system),
                 Coverage::UnwatchedTcp(system) => {
-                    if has(&tcp, system.port()) {
+                    if contains_port(&tcp, system.port()) {
                         None
                     } else {
                         Some(system)
@@ -235,17 +235,17 @@ impl CoverageHints {
                 }
             });
         let systems: BTreeSet<SocketAddr> = unwatched
-            .filter(|system| !has(&policy.sip_ports, system.port()))
+            .filter(|system| !contains_port(&policy.sip_ports, system.port()))
             .collect();
         let names = named(systems.iter().map(SocketAddr::to_string).collect())?;
-        let new: BTreeSet<u16> = systems
+        let new_ports: BTreeSet<u16> = systems
             .iter()
             .take(MAX_NAMED)
             .map(SocketAddr::port)
             .collect();
         let watched = policy.sip_ports.iter().map(PortRange::to_string);
         let ports = watched
-            .chain(new.iter().map(u16::to_string))
+            .chain(new_ports.iter().map(u16::to_string))
             .collect::<Vec<_>>()
             .join(",");
         Some(format!(
@@ -255,11 +255,11 @@ impl CoverageHints {
     }
 
     fn recent(&self, now: Timestamp) -> impl Iterator<Item = (Coverage, Held)> {
-        let all = self
+        let hints = self
             .held
             .iter()
-            .map(|(coverage_hint, held)| (*coverage_hint, *held));
-        all.filter(move |(coverage_hint, held)| is_recent(*coverage_hint, *held, now))
+            .map(|(coverage_hint, seen)| (*coverage_hint, *seen));
+        hints.filter(move |(coverage_hint, seen)| is_recent(*coverage_hint, *seen, now))
     }
 }
 
@@ -289,13 +289,13 @@ pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> Str
     )
 }
 
-fn is_recent(coverage_hint: Coverage, held: Held, now: Timestamp) -> bool {
-    let lasts = match coverage_hint {
+fn is_recent(coverage_hint: Coverage, seen: Held, now: Timestamp) -> bool {
+    let lifetime = match coverage_hint {
         Coverage::Encrypted(_) => ENCRYPTED_LASTS,
         Coverage::AnswersBlocked(_) => BlockChange::PROOF_LASTS,
         Coverage::UnwatchedUdp(_) | Coverage::UnwatchedTcp(_) | Coverage::Reported(_) => LASTS,
     };
-    now.since(held.last) < lasts
+    now.since(seen.last) < lifetime
 }
 
 const fn is_private(address: IpAddr) -> bool {

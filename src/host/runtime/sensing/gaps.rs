@@ -108,17 +108,18 @@ async fn sent_bytes(engines: &Client, server: ServerId) -> Option<u64> {
         engines.execute(EngineRequest::Counters(vec![server])),
     )
     .await;
-    let Ok(Ok(EngineResponse::Counters(all))) = answer else {
+    let Ok(Ok(EngineResponse::Counters(all_counters))) = answer else {
         return None;
     };
-    all.first()
+    all_counters
+        .first()
         .map(|(_, counters)| counters.sent_bytes.unwrap_or_default())
 }
 
 /// Whether a server sends RTP; `None` if its stream could be among the uncounted ones. Received
 /// packets are ignored, since phones keep sending to a dead server.
 fn sends_rtp(audio: &ServerAudio, addresses: &[IpAddr]) -> Option<bool> {
-    let lasts = |counts: &StreamCounts| {
+    let is_active = |counts: &StreamCounts| {
         let pause = if counts.is_in_silence {
             SILENCE_ENDS_MICROS
         } else {
@@ -129,7 +130,7 @@ fn sends_rtp(audio: &ServerAudio, addresses: &[IpAddr]) -> Option<bool> {
     let sends = audio
         .streams
         .iter()
-        .any(|(id, counts)| !addresses.contains(&id.destination.ip()) && lasts(counts));
+        .any(|(id, counts)| !addresses.contains(&id.destination.ip()) && is_active(counts));
     (sends || !audio.is_partial).then_some(sends)
 }
 

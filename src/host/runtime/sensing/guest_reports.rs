@@ -41,9 +41,9 @@ impl GuestReportQueues {
 
     /// Creates a queue for a sensor, which replaces the queue of the sensor's previous process.
     pub(super) fn subscribe(&self, sensor: usize) -> Receiver<GuestReport> {
-        let (queue, waiting) = sync_channel(MAX_WAITING);
+        let (queue, receiver) = sync_channel(MAX_WAITING);
         lock(&self.0).insert(sensor, queue);
-        waiting
+        receiver
     }
 }
 

@@ -19,11 +19,11 @@ pub(crate) fn addresses() -> Vec<[u8; 6]> {
         .into_iter()
         .flatten()
         .flatten();
-    let all: BTreeSet<[u8; 6]> = devices
+    let macs: BTreeSet<[u8; 6]> = devices
         .flat_map(|device| of_bridge(&device.path()))
         .take(MAX_GUESTS)
         .collect();
-    all.into_iter().collect()
+    macs.into_iter().collect()
 }
 
 fn of_bridge(device: &Path) -> Vec<[u8; 6]> {

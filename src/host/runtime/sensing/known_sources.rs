@@ -117,11 +117,11 @@ impl Exchange {
             ..
         } in self.others(sensor)
         {
-            let room = MAX_WAITING.saturating_sub(waiting.len());
+            let free_slots = MAX_WAITING.saturating_sub(waiting.len());
             waiting.extend(
                 known_sources
                     .iter()
-                    .take(room)
+                    .take(free_slots)
                     .map(|known_sources| (*known_sources, now.after(KnownSource::LASTS))),
             );
         }
@@ -129,8 +129,13 @@ impl Exchange {
 
     pub(super) fn publish_phones(&mut self, sensor: usize, activities: &[Activity]) {
         for SensorUpdate { phones, .. } in self.others(sensor) {
-            let room = MAX_WAITING_PHONES.saturating_sub(phones.len());
-            phones.extend(activities.iter().flat_map(Activity::registered).take(room));
+            let free_slots = MAX_WAITING_PHONES.saturating_sub(phones.len());
+            phones.extend(
+                activities
+                    .iter()
+                    .flat_map(Activity::registered)
+                    .take(free_slots),
+            );
         }
     }
 

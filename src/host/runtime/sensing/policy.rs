@@ -37,13 +37,13 @@ pub(crate) fn policy_of(
             .collect(),
         ..base
     };
-    for (told, place) in [
+    for (configured, policy_ports) in [
         (&network_hints.tcp_ports, &mut policy.sip_tcp_ports),
         (&network_hints.websocket_ports, &mut policy.websocket_ports),
         (&network_hints.tls_ports, &mut policy.tls_ports),
     ] {
-        if let Some(ports) = told {
-            place.clone_from(ports);
+        if let Some(ports) = configured {
+            policy_ports.clone_from(ports);
         }
     }
     for rule in Rule::ALL {
@@ -119,7 +119,7 @@ impl SensorServers {
 /// Lists both ends of every port forward, since a sensor may see a packet before or after it is
 /// rewritten.
 fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
-    let mut all = Vec::new();
+    let mut ports_of_ends = Vec::new();
     for (server, forwards) in compute.forwards() {
         let Some((_, inside)) = compute.inside_address(server) else {
             continue;
@@ -129,14 +129,14 @@ fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
                 (forwards.outside.address, forward.ports),
                 (inside, forward.to_ports()),
             ];
-            all.extend(ends.map(|(address, ports)| ForwardedPorts {
+            ports_of_ends.extend(ends.map(|(address, ports)| ForwardedPorts {
                 address,
                 protocol: forward.protocol,
                 ports,
             }));
         }
     }
-    all
+    ports_of_ends
 }
 
 fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
@@ -147,19 +147,19 @@ fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
                 .iter()
                 .filter_map(|address| compute.network(&address.network))
         };
-        let is_chosen =
+        let is_on_customer_network =
             customer != SYSTEM && networks().any(|network| network.customer == *customer);
         let customer_ranges = networks()
             .filter(|network| network.customer == *customer)
             .map(|network| network.range);
         GuestNic {
             mac: nic.mac.0,
-            only_to: is_chosen.then(|| customer_ranges.collect()),
+            only_to: is_on_customer_network.then(|| customer_ranges.collect()),
         }
     };
     let allowed = ServerOption::allowed_addresses(&server.profile.options)
         .into_iter()
-        .flat_map(|all| &all.0);
+        .flat_map(|list| &list.0);
     let ranges = allowed.filter_map(|allowed| match allowed {
         AllowedAddress::Range(range) => Some(*range),
         AllowedAddress::Mac(_) => None,

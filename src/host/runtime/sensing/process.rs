@@ -131,10 +131,11 @@ impl Sensor {
             return Ok(());
         }
         let now = self.clocks.now();
-        while let Some(held) = self.guest_reports.next_due(is_capture_empty, now.monotonic) {
+        while let Some(guest_report) = self.guest_reports.next_due(is_capture_empty, now.monotonic)
+        {
             self.analyse(|engine, findings| {
-                if let Ok(report) = sensors::hep::parse(&held.datagram) {
-                    engine.guest_report(&report, &held.addresses, now.wall, findings);
+                if let Ok(report) = sensors::hep::parse(&guest_report.datagram) {
+                    engine.guest_report(&report, &guest_report.addresses, now.wall, findings);
                 }
             })?;
         }
@@ -344,9 +345,9 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         {
             watched.clone_from(&sensor.watched);
             next_filter = sensor.next_report + FILTER_INTERVAL;
-            let set = capture.watch(&watched.ports, watched.has_marks);
+            let filter_result = capture.watch(&watched.ports, watched.has_marks);
             sensor.host.send(&Report::Filter(
-                set.map_err(|error| format!("{:#}", anyhow::Error::from(error))),
+                filter_result.map_err(|error| format!("{:#}", anyhow::Error::from(error))),
             ))?;
         }
     }

@@ -77,10 +77,15 @@ pub(crate) fn start(
         exchange: Mutex::default(),
     });
     tools.shared.start_service(&tools.host)?;
-    let mut number = 0;
+    let mut sensor_count = 0;
     let mut relay = |role| {
-        number += 1;
-        Relay::new(role, number, tools.clone(), Arc::clone(&shared_by_sensors))
+        sensor_count += 1;
+        Relay::new(
+            role,
+            sensor_count,
+            tools.clone(),
+            Arc::clone(&shared_by_sensors),
+        )
     };
     let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
     if let Some(socket) = reports {
@@ -116,12 +121,12 @@ pub(crate) fn start(
                     &tools.shared,
                     |BridgeSensor {
                          bridge,
-                         number: other_priority_spawner,
+                         number: bridge_number,
                          is_over,
                      }| {
                         let relay = Relay::new(
-                            WorkerRole::Bridge(other_priority_spawner),
-                            number + 1 + other_priority_spawner,
+                            WorkerRole::Bridge(bridge_number),
+                            sensor_count + 1 + bridge_number,
                             tools.clone(),
                             Arc::clone(&shared_by_sensors),
                         );
@@ -274,7 +279,7 @@ impl Relay {
             secret,
             ..
         } = self.tools.clone();
-        let (mut number, policy) = shared.policy();
+        let (mut policy_version, policy) = shared.policy();
         let now = host.clocks.now().wall;
         let sensor = self.number;
         let shared_by_sensors = Arc::clone(&self.shared_by_sensors);
@@ -287,9 +292,9 @@ impl Relay {
             lock(&shared_by_sensors.exchange).receive(sensor, &mut sensor_update);
             sensor_update
         };
-        let is_outside = matches!(self.role, WorkerRole::Sensor(_));
+        let is_device_sensor = matches!(self.role, WorkerRole::Sensor(_));
         let adapt_policy = |policy: Policy| {
-            if is_outside {
+            if is_device_sensor {
                 policy
             } else {
                 Policy {
@@ -317,16 +322,16 @@ impl Relay {
             .map(|_| shared.guest_reports.subscribe(sensor));
         std::thread::scope(|threads| {
             let policy = || {
-                let (newer, policy) = shared.policy_after(number)?;
-                number = newer;
+                let (new_version, policy) = shared.policy_after(policy_version)?;
+                policy_version = new_version;
                 Some(adapt_policy(policy))
             };
             let inform = || inform(commands, subscriber, sensor_update, policy, has_ended);
             std::thread::Builder::new()
                 .name("sensor orders".to_owned())
                 .spawn_scoped(threads, inform)?;
-            if let Some(waiting) = guest_reports {
-                let forward = move || forward_guest_reports(commands, &waiting, has_ended);
+            if let Some(report_queue) = guest_reports {
+                let forward = move || forward_guest_reports(commands, &report_queue, has_ended);
                 let thread = std::thread::Builder::new().name("guest reports".to_owned());
                 if let Err(error) = thread.spawn_scoped(threads, forward) {
                     tracing::error!(%error, "cannot give the sensor the reports of virtual servers");
@@ -429,12 +434,12 @@ impl Relay {
                      key in sensor.hep_key"
                 );
             }
-            Report::Filter(set) => {
+            Report::Filter(filter_result) => {
                 if let (true, Err(error)) = (
                     shared
                         .coverage_hints()
-                        .note_filter(self.number, set.clone()),
-                    set,
+                        .note_filter(self.number, filter_result.clone()),
+                    filter_result,
                 ) {
                     tracing::error!(device, error, "the sensor has a problem");
                 }
@@ -542,38 +547,42 @@ impl Relay {
 
     /// Submits an observation to the node. Returns whether the node has accepted it.
     fn observe(&self, observation: Observation) -> bool {
-        let is_taken = self
+        let is_accepted = self
             .tools
             .host
             .inbox
             .offer(Input::Observe(observation))
             .is_ok();
-        if !is_taken {
+        if !is_accepted {
             let mut sums = self.tools.shared.counted();
             sums.dropped = sums.dropped.saturating_add(1);
         }
-        is_taken
+        is_accepted
     }
 
     /// Adds the increase of a sensor's counts to the host's counters, which continue when a process
     /// is replaced.
     fn count(&mut self, mut counts: Counts) {
-        let new = |count: fn(&Counts) -> u64| count(&counts).saturating_sub(count(&self.counts));
+        let increase =
+            |count: fn(&Counts) -> u64| count(&counts).saturating_sub(count(&self.counts));
         let missed = self.device().map_or(0, missed);
-        let lost = new(|counts| counts.lost).saturating_add(missed.saturating_sub(self.missed));
+        let lost =
+            increase(|counts| counts.lost).saturating_add(missed.saturating_sub(self.missed));
         {
             let mut sums = self.tools.shared.counted();
-            sums.packets = sums.packets.saturating_add(new(|counts| counts.packets));
+            sums.packets = sums
+                .packets
+                .saturating_add(increase(|counts| counts.packets));
             sums.sip_messages = sums
                 .sip_messages
-                .saturating_add(new(|counts| counts.sip_messages));
+                .saturating_add(increase(|counts| counts.sip_messages));
             sums.malformed = sums
                 .malformed
-                .saturating_add(new(|counts| counts.malformed));
+                .saturating_add(increase(|counts| counts.malformed));
             sums.dropped = sums.dropped.saturating_add(lost);
         }
         let reports = if self.role == WorkerRole::Reports {
-            new(|counts| counts.packets)
+            increase(|counts| counts.packets)
         } else {
             0
         };
@@ -583,7 +592,10 @@ impl Relay {
             self.tools.host.clocks.now().wall,
         );
         let monitoring = &self.tools.host.state.monitoring_counters;
-        monitoring.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
+        monitoring.add_losses(
+            increase(|counts| counts.evicted),
+            increase(|counts| counts.panics),
+        );
         let tables = counts.tables.drain(..).take(MAX_TABLES);
         let tables = tables.map(|(name, held, capacity)| (name, Fill { held, capacity }));
         monitoring.set_tables(&self.name(), tables.collect());
@@ -619,11 +631,11 @@ fn inform(
 /// Sends a sensor the reports of servers as they arrive, until the sensor has ended.
 fn forward_guest_reports(
     commands: &Mutex<&mut Sender>,
-    waiting: &Receiver<GuestReport>,
+    reports: &Receiver<GuestReport>,
     has_ended: &AtomicBool,
 ) -> std::io::Result<()> {
     while !has_ended.load(Ordering::Relaxed) {
-        if let Ok(report) = waiting.recv_timeout(POLICY_INTERVAL) {
+        if let Ok(report) = reports.recv_timeout(POLICY_INTERVAL) {
             lock(commands).send(&SensorCommand::GuestReport(report))?;
         }
     }

@@ -58,9 +58,9 @@ impl SensorState {
     }
 
     pub(crate) fn set_policy(&self, policy: Policy) {
-        let mut held = lock(&self.policy);
-        if held.1 != policy {
-            *held = (held.0 + 1, policy);
+        let mut versioned = lock(&self.policy);
+        if versioned.1 != policy {
+            *versioned = (versioned.0 + 1, policy);
         }
     }
 
@@ -80,13 +80,13 @@ impl SensorState {
 
     /// Active telephone systems on the watched devices.
     pub(crate) fn systems(&self) -> BTreeSet<SocketAddr> {
-        let held = lock(&self.systems);
-        held.values().flatten().copied().collect()
+        let by_sensor = lock(&self.systems);
+        by_sensor.values().flatten().copied().collect()
     }
 
     pub(super) fn set_systems(&self, sensor: &str, systems: Vec<SocketAddr>) {
-        let mut held = lock(&self.systems);
-        held.insert(sensor.to_owned(), systems);
+        let mut by_sensor = lock(&self.systems);
+        by_sensor.insert(sensor.to_owned(), systems);
     }
 
     /// What the sensors have noticed about traffic that is not protected.
@@ -95,12 +95,12 @@ impl SensorState {
     }
 
     pub(super) fn note_coverage(&self, coverage_hints: &[Coverage], reports: u64, now: Timestamp) {
-        let mut held = self.coverage_hints();
-        held.note(coverage_hints, now);
-        held.count_reports(reports, now);
-        let is_gap = |coverage_hint: &&Coverage| !matches!(coverage_hint, Coverage::Encrypted(system) if held.is_reporting_server(system.ip(), now));
+        let mut hints = self.coverage_hints();
+        hints.note(coverage_hints, now);
+        hints.count_reports(reports, now);
+        let is_gap = |coverage_hint: &&Coverage| !matches!(coverage_hint, Coverage::Encrypted(system) if hints.is_reporting_server(system.ip(), now));
         let gaps = Vec::from_iter(coverage_hints.iter().filter(is_gap).copied());
-        drop(held);
+        drop(hints);
         self.service.tracker().note_coverage(&gaps, now);
     }
 
@@ -118,9 +118,9 @@ impl SensorState {
         lock(&self.counted)
     }
 
-    pub(super) fn policy_after(&self, number: u64) -> Option<(u64, Policy)> {
-        let held = lock(&self.policy);
-        (held.0 != number).then(|| held.clone())
+    pub(super) fn policy_after(&self, version: u64) -> Option<(u64, Policy)> {
+        let versioned = lock(&self.policy);
+        (versioned.0 != version).then(|| versioned.clone())
     }
 }
 
@@ -241,7 +241,7 @@ pub(crate) fn source(config: &Config) -> String {
         .map(|hep| format!("reports on {}", hep.listen));
     match (packets, reports) {
         (None, None) => "off".to_owned(),
-        (Some(one), None) | (None, Some(one)) => one,
+        (Some(only_source), None) | (None, Some(only_source)) => only_source,
         (Some(packets), Some(reports)) => format!("{packets}, {reports}"),
     }
 }

@@ -91,13 +91,13 @@ impl ServiceState {
                 created_here: server.former_place.is_none().then_some(server.created_at),
             }
         }));
-        let named = Vec::from_iter(views.endpoints.iter().map(|(network, _)| network));
+        let named_systems = Vec::from_iter(views.endpoints.iter().map(|(network, _)| network));
         self.tracker()
-            .follow(&servers, &named, host.clocks.now().wall);
+            .follow(&servers, &named_systems, host.clocks.now().wall);
         let addresses = servers.iter().flat_map(|server| &server.addresses);
         addresses
             .map(|address| IpNet::from(*address))
-            .chain(named)
+            .chain(named_systems)
             .collect()
     }
 

@@ -76,10 +76,10 @@ pub(crate) fn start(
         checkpoints,
         tokio,
     };
-    let (orders, waiting) = channel();
+    let (orders, receiver) = channel();
     let run = move || {
         system::lower_priority();
-        worker.run(&waiting);
+        worker.run(&receiver);
     };
     std::thread::Builder::new()
         .name("chapters".to_owned())
@@ -91,14 +91,14 @@ pub(crate) fn start(
 /// ones, because on a full disk an erasure must come before a seal that needs the space.
 fn process_queue<T, E>(
     orders: &Receiver<T>,
-    again: Duration,
+    retry_delay: Duration,
     mut execute: impl FnMut(&T) -> Result<(), E>,
 ) {
     let mut failed = VecDeque::new();
     loop {
         let next = match failed.is_empty() {
             true => orders.recv().map_err(RecvTimeoutError::from),
-            false => orders.recv_timeout(again),
+            false => orders.recv_timeout(retry_delay),
         };
         let order = match next {
             Ok(order) => Some(order),
@@ -182,7 +182,7 @@ impl ChapterWorker {
         if matches!(housekeeping, Housekeeping::Mend(None)) {
             self.count_awaited();
         }
-        let held = self.host.views().attacks.parts();
+        let live_parts = self.host.views().attacks.parts();
         let repair_sources = &mut Others {
             worker: self,
             first: None,
@@ -190,7 +190,7 @@ impl ChapterWorker {
         let HousekeepingResult { answer, result } = housekeeping.work(&mut HousekeepingContext {
             history: &self.history,
             repair_sources,
-            held: &held,
+            held: &live_parts,
             pause: &mut throttle(),
         });
         if matches!(housekeeping, Housekeeping::Mend(_)) {
@@ -285,9 +285,9 @@ struct Others<'a> {
 impl RepairSources for Others<'_> {
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
         let ChapterWorker { host, tokio, .. } = self.worker;
-        let mut known = Vec::from_iter(host.peers());
-        known.sort_by_key(|(peer, _)| Some(*peer) != self.first);
-        Box::new(known.into_iter().filter_map(|(peer, address)| {
+        let mut peers = Vec::from_iter(host.peers());
+        peers.sort_by_key(|(peer, _)| Some(*peer) != self.first);
+        Box::new(peers.into_iter().filter_map(|(peer, address)| {
             let connected = tokio.block_on(host.connect(peer, address));
             let warn = |error| tracing::warn!(%peer, error = format!("{error:#}"), "cannot connect to peer");
             let repair_source: Box<dyn RepairSource> =

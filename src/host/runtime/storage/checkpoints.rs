@@ -143,7 +143,7 @@ fn checkpoint_status(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
 
 impl CheckpointWorker {
     fn run(mut self, commands: &Receiver<Command>) {
-        let mut rested = Instant::now();
+        let mut rest_until = Instant::now();
         let mut next = Instant::now() + CHECKPOINT_INTERVAL;
         loop {
             match commands.recv_timeout(self.pause()) {
@@ -156,16 +156,17 @@ impl CheckpointWorker {
             // that it has lost its log's end.
             let upto = self.applied().min(self.durable.get());
             let must_erase = (self.saved.next()..=upto).contains(&*self.host.state.erased.borrow());
-            let many = upto.get().saturating_sub(self.saved.get()) >= CHECKPOINT_AFTER_ENTRIES;
+            let has_many_entries =
+                upto.get().saturating_sub(self.saved.get()) >= CHECKPOINT_AFTER_ENTRIES;
             let started = Instant::now();
-            let is_due = (many && rested <= started) || next <= started;
+            let is_due = (has_many_entries && rest_until <= started) || next <= started;
             if upto <= self.saved || !(is_due || must_erase) {
                 continue;
             }
             self.write(upto);
             let took = started.elapsed();
-            rested = Instant::now() + took * REST;
-            next = rested.max(Instant::now() + CHECKPOINT_INTERVAL);
+            rest_until = Instant::now() + took * REST;
+            next = rest_until.max(Instant::now() + CHECKPOINT_INTERVAL);
         }
     }
 
@@ -279,14 +280,14 @@ impl CheckpointWorker {
         let host = Arc::clone(&self.host);
         let report = |index| checkpoint_status(&host.state).rebuild = Some(index);
         let saved = state::ahead_of(&self.history, &Folded::default(), self.applied(), &[]);
-        let mut green = Box::new(saved.unwrap_or_default());
-        self.fold(&mut green, self.applied(), report)
+        let mut rebuilt = Box::new(saved.unwrap_or_default());
+        self.fold(&mut rebuilt, self.applied(), report)
             .context("fold chapters and log")?;
-        let mut copy = green.clone();
+        let mut copy = rebuilt.clone();
         for _ in 0..HANDOVERS {
-            self.fold(&mut green, self.applied(), report)
+            self.fold(&mut rebuilt, self.applied(), report)
                 .context("fold the log's tail")?;
-            let offered = self.host.inbox.offer(Input::Folded(green));
+            let offered = self.host.inbox.offer(Input::Folded(rebuilt));
             offered.map_err(|_| anyhow!("this host is too busy; ask again"))?;
             match answer(commands)? {
                 Handover::Taken { index, old } => {
@@ -298,7 +299,7 @@ impl CheckpointWorker {
                 Handover::TooFarBehind {
                     applied: _,
                     green: given_back,
-                } => green = given_back,
+                } => rebuilt = given_back,
             }
         }
         bail!("the log grows faster than it is folded; ask again when less is written")
@@ -306,11 +307,11 @@ impl CheckpointWorker {
 }
 
 fn answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
-    let waits_until = Instant::now() + ANSWER_WITHIN;
+    let deadline = Instant::now() + ANSWER_WITHIN;
     loop {
-        let left = waits_until.saturating_duration_since(Instant::now());
+        let time_left = deadline.saturating_duration_since(Instant::now());
         match commands
-            .recv_timeout(left)
+            .recv_timeout(time_left)
             .context("this host's driver does not answer")?
         {
             Command::Answer(handover) => return Ok(handover),

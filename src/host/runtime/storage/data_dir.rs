@@ -78,8 +78,8 @@ impl DataDirectory {
     }
 
     /// Saves a random number as the incarnation of a directory that gets a new log.
-    pub fn begin_incarnation(&self, drawn: u32) -> Result<Incarnation, FileError> {
-        let incarnation = Incarnation::new(drawn.max(UNDRAWN_INCARNATION.get() + 1));
+    pub fn begin_incarnation(&self, random_number: u32) -> Result<Incarnation, FileError> {
+        let incarnation = Incarnation::new(random_number.max(UNDRAWN_INCARNATION.get() + 1));
         StdDisk.create_dir(&self.path)?;
         self.replace(INCARNATION, &format!("{incarnation}\n"))?;
         Ok(incarnation)
@@ -109,9 +109,9 @@ impl DataDirectory {
 
     /// Counts this start, durably. Returns its number, from 1.
     pub fn count_start(&self) -> Result<u32, FileError> {
-        let now = self.number(STARTS)?.unwrap_or_default().saturating_add(1);
-        self.replace(STARTS, &format!("{now}\n"))?;
-        Ok(now)
+        let start_number = self.number(STARTS)?.unwrap_or_default().saturating_add(1);
+        self.replace(STARTS, &format!("{start_number}\n"))?;
+        Ok(start_number)
     }
 
     /// The number in a file; `None` if there is no file.
@@ -198,9 +198,12 @@ mod tests {
     #[test]
     fn starts_are_counted_across_processes() {
         let path = scratch("starts");
-        let held = DataDirectory::open(&path);
+        let directory = DataDirectory::open(&path);
         assert_eq!(
-            (held.count_start().unwrap(), held.count_start().unwrap()),
+            (
+                directory.count_start().unwrap(),
+                directory.count_start().unwrap()
+            ),
             (1, 2)
         );
         assert_eq!(DataDirectory::open(&path).count_start().unwrap(), 3);
@@ -210,11 +213,11 @@ mod tests {
     #[test]
     fn a_directory_is_the_incarnation_that_was_drawn_for_it_and_old_ones_are_the_first() {
         let path = scratch("incarnation");
-        let held = DataDirectory::open(&path);
-        assert_eq!(held.incarnation().unwrap(), Incarnation::new(1));
+        let directory = DataDirectory::open(&path);
+        assert_eq!(directory.incarnation().unwrap(), Incarnation::new(1));
         for (drawn, kept) in [(77, 77), (0, 2), (1, 2), (u32::MAX, u32::MAX)] {
             assert_eq!(
-                held.begin_incarnation(drawn).unwrap(),
+                directory.begin_incarnation(drawn).unwrap(),
                 Incarnation::new(kept)
             );
             assert_eq!(
@@ -228,20 +231,21 @@ mod tests {
     #[test]
     fn members_are_remembered_as_far_as_they_can_be_read() {
         let path = scratch("members");
-        let held = DataDirectory::open(&path);
-        assert_eq!(held.members(), BTreeMap::new());
+        let directory = DataDirectory::open(&path);
+        assert_eq!(directory.members(), BTreeMap::new());
         let members: BTreeMap<HostId, SocketAddr> =
             [(4, "10.0.0.4:7100"), (5, "[2001:db8::5]:7100")]
                 .map(|(host, address)| (HostId::new(host), address.parse().unwrap()))
                 .into();
-        held.remember_members(&members).unwrap();
-        assert_eq!(held.members(), members);
-        held.replace(
-            MEMBERS,
-            "4 10.0.0.4:7100\n5\nx 10.0.0.6:7100\n5 [2001:db8::5]:7100",
-        )
-        .unwrap();
-        assert_eq!(held.members(), members);
+        directory.remember_members(&members).unwrap();
+        assert_eq!(directory.members(), members);
+        directory
+            .replace(
+                MEMBERS,
+                "4 10.0.0.4:7100\n5\nx 10.0.0.6:7100\n5 [2001:db8::5]:7100",
+            )
+            .unwrap();
+        assert_eq!(directory.members(), members);
         fs::remove_dir_all(&path).unwrap();
     }
 
@@ -274,9 +278,9 @@ mod tests {
     #[test]
     fn a_damaged_count_is_refused_by_name() {
         let path = scratch("damaged");
-        let held = DataDirectory::open(&path);
-        held.replace(STARTS, "many").unwrap();
-        let error = held.count_start().unwrap_err();
+        let directory = DataDirectory::open(&path);
+        directory.replace(STARTS, "many").unwrap();
+        let error = directory.count_start().unwrap_err();
         fs::remove_dir_all(&path).unwrap();
         assert!(
             error.to_string().contains("starts does not hold a number"),

@@ -46,7 +46,7 @@ impl Space {
 /// Starts the thread. It also makes the reserve, so that a start need not wait for that.
 pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
     let space = Space::default();
-    let told = space.clone();
+    let shared_space = space.clone();
     let data = data.to_owned();
     let poll = move || {
         let limits = SpaceLimits::default();
@@ -55,15 +55,15 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
         let mut polls = 0;
         loop {
             match StdDisk.space(&data) {
-                Ok(found) => {
-                    told.is_filling.store(
+                Ok(measured) => {
+                    shared_space.is_filling.store(
                         limits.are_crossed(DiskSpace {
-                            free: found.free / 2,
-                            ..found
+                            free: measured.free / 2,
+                            ..measured
                         }),
                         Ordering::Relaxed,
                     );
-                    publish(&told, limits.are_crossed(found));
+                    publish(&shared_space, limits.are_crossed(measured));
                 }
                 Err(error) => tracing::warn!(%error, "cannot read the free space of the disk"),
             }
@@ -81,8 +81,8 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
     Ok(space)
 }
 
-fn publish(told: &Space, is_low: bool) {
-    match (told.is_low.swap(is_low, Ordering::Relaxed), is_low) {
+fn publish(space: &Space, is_low: bool) {
+    match (space.is_low.swap(is_low, Ordering::Relaxed), is_low) {
         (false, true) => tracing::error!(
             "the disk is nearly full: only unblocking, retention and membership are written until there \
              is room; free space on the disk of the data directory"

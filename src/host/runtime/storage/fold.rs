@@ -64,17 +64,17 @@ pub(crate) fn at_start<D: Disk>(
         let reading = thread::Builder::new()
             .name("fold-read".to_owned())
             .spawn_scoped(scope, reading)?;
-        let viewing = move || for_views.iter().for_each(|block| fold_block(views, &block));
-        let viewing = thread::Builder::new()
+        let fold_views = move || for_views.iter().for_each(|block| fold_block(views, &block));
+        let fold_views = thread::Builder::new()
             .name("fold-views".to_owned())
-            .spawn_scoped(scope, viewing)?;
+            .spawn_scoped(scope, fold_views)?;
         for block in &for_model {
             fold_block(model, &block);
             if let Some((index, _)) = block.last() {
                 report(*index);
             }
         }
-        viewing
+        fold_views
             .join()
             .map_err(|_| anyhow!("the thread that folds the read models panicked"))?;
         reading
@@ -134,36 +134,36 @@ fn read<D: Disk>(
     from: LogIndex,
     upto: LogIndex,
     may_stop: &dyn Fn() -> bool,
-    mut give: impl FnMut(Block),
+    mut emit_block: impl FnMut(Block),
 ) -> anyhow::Result<FoldSummary> {
-    let mut seen = FoldSummary::default();
+    let mut summary = FoldSummary::default();
     let mut block = Block::new();
     let mut bytes = 0;
-    let mut before = from;
+    let mut last_index = from;
     for entry in history.iter(from.next(), upto.next()) {
         let entry = entry.context("read committed entries")?;
         if let Some(envelope) = foldable(&entry)? {
             if let Some(cut) = cut_in(&envelope) {
-                seen.open_bytes = 0;
+                summary.open_bytes = 0;
                 // There may be other entries between a chapter's last entry and the entry that cuts
                 // the chapter.
-                if from < before && before <= cut.last && may_stop() {
-                    seen.stopped_at = Some((cut.chapter, cut.last));
+                if from < last_index && last_index <= cut.last && may_stop() {
+                    summary.stopped_at = Some((cut.chapter, cut.last));
                     break;
                 }
             }
             block.push((entry.index, envelope));
-            before = entry.index;
+            last_index = entry.index;
         }
-        seen.open_bytes = seen.open_bytes.saturating_add(entry.data.len() as u64);
+        summary.open_bytes = summary.open_bytes.saturating_add(entry.data.len() as u64);
         bytes += entry.data.len();
         if bytes >= BLOCK_BYTES {
-            give(std::mem::take(&mut block));
+            emit_block(std::mem::take(&mut block));
             bytes = 0;
         }
     }
-    give(block);
-    Ok(seen)
+    emit_block(block);
+    Ok(summary)
 }
 
 fn cut_in(envelope: &Envelope) -> Option<&ChapterCut> {

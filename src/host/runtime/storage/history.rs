@@ -147,14 +147,14 @@ impl HistoryCache {
         let mut cache = self.cache();
         let now = Instant::now();
         cache.forget(now, &forgotten);
-        if let Some(kept) = cache.kept.iter().find(|kept| kept.at == at) {
-            return Some(Ok(kept.past.clone()));
+        if let Some(cached) = cache.kept.iter().find(|cached| cached.at == at) {
+            return Some(Ok(cached.past.clone()));
         }
         if let Some((_, why)) = cache.failed.take_if(|(failed, _)| *failed == at) {
             return Some(Err(why));
         }
-        if let Some((_, asked)) = cache.wanted.iter_mut().find(|(wanted, _)| *wanted == at) {
-            *asked = now;
+        if let Some((_, requested_at)) = cache.wanted.iter_mut().find(|(wanted, _)| *wanted == at) {
+            *requested_at = now;
         } else if cache.wanted.len() >= WANTED {
             return Some(Err(PastError::Busy));
         } else {
@@ -200,7 +200,7 @@ impl HistoryCache {
             cache.forget(now, &self.0.host.views().forgotten());
             cache
                 .wanted
-                .retain(|(_, asked)| now.duration_since(*asked) < WANTED_FOR);
+                .retain(|(_, requested_at)| now.duration_since(*requested_at) < WANTED_FOR);
             if let Some((at, _)) = cache.wanted.front() {
                 return *at;
             }
@@ -288,8 +288,8 @@ impl HistoryCache {
             .cache()
             .take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
         let applied = *self.0.host.state.applied.borrow();
-        let held = self.0.host.views().attacks.parts();
-        let saved = state::newest(history, &held, |saved| {
+        let live_parts = self.0.host.views().attacks.parts();
+        let saved = state::newest(history, &live_parts, |saved| {
             cached.applied() < saved.last
                 && saved.last <= applied
                 && is_before(saved.last, saved.at)
@@ -301,7 +301,7 @@ impl HistoryCache {
 impl Cache {
     fn forget(&mut self, now: Instant, forgotten: &Forgotten) {
         self.kept
-            .retain(|kept| now < kept.until && kept.forgotten == *forgotten);
+            .retain(|cached| now < cached.until && cached.forgotten == *forgotten);
     }
 
     fn make_room(&mut self) {
@@ -313,12 +313,12 @@ impl Cache {
     /// Returns the nearest earlier cached state. It evicts first, so that a state that would be
     /// dropped anyway is reused without a copy.
     fn take_nearest(&mut self, is_before: impl Fn(&ReadModels) -> bool) -> Arc<ReadModels> {
-        let before = self
+        let earlier_states = self
             .kept
             .iter()
-            .map(|kept| &kept.past.views)
+            .map(|cached| &cached.past.views)
             .filter(|views| is_before(views));
-        let nearest = before.max_by_key(|views| views.applied()).cloned();
+        let nearest = earlier_states.max_by_key(|views| views.applied()).cloned();
         self.make_room();
         nearest.unwrap_or_default()
     }
@@ -379,9 +379,11 @@ fn accepted_after<D: Disk>(
     last: LogIndex,
 ) -> anyhow::Result<LogIndex> {
     let seals = history.seals().context("read the seals of the chapters")?;
-    let over = seals.partition_point(|seal| seal.last_accepted <= time);
-    let before = over.checked_sub(1).and_then(|position| seals.get(position));
-    let mut index = before
+    let finished_chapters = seals.partition_point(|seal| seal.last_accepted <= time);
+    let last_finished = finished_chapters
+        .checked_sub(1)
+        .and_then(|position| seals.get(position));
+    let mut index = last_finished
         .map_or(known, |seal| seal.last.index.max(known))
         .min(last);
     for entry in history.iter(index.next(), last.next()) {

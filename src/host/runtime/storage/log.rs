@@ -64,9 +64,9 @@ pub(crate) fn open(
         opened => opened,
     };
     match opened {
-        Ok((wal, found)) => {
-            report(&wal, &found);
-            Ok((wal, Restored::from(found)))
+        Ok((wal, recovered)) => {
+            report(&wal, &recovered);
+            Ok((wal, Restored::from(recovered)))
         }
         Err(RecoverError::Missing { .. }) => {
             refuse_remains(data)?;
@@ -103,12 +103,12 @@ fn refuse_remains(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn report(wal: &Wal<StdDisk>, found: &Recovered) {
-    if let TailEnd::Torn { .. } = found.ended {
-        tracing::warn!(tail = ?found.ended, "removed an unfinished batch at the log's end; it was never acknowledged");
+fn report(wal: &Wal<StdDisk>, recovered: &Recovered) {
+    if let TailEnd::Torn { .. } = recovered.ended {
+        tracing::warn!(tail = ?recovered.ended, "removed an unfinished batch at the log's end; it was never acknowledged");
     }
-    for place in wal.scrubbed() {
-        tracing::warn!(%place,
+    for location in wal.scrubbed() {
+        tracing::warn!(place = %location,
             "unused disk space contained unexpected data; the disk may be failing. Nothing is lost; check \
              the disk, and replace it soon");
     }

@@ -148,8 +148,8 @@ fn judge<D: Disk>(
     last: LogIndex,
     now: Timestamp,
 ) -> anyhow::Result<Backtested> {
-    let least = LogIndex::new(last.get().saturating_sub(MOST_JUDGED - 1));
-    let begin = first_since(history, since, last)?.max(least);
+    let earliest_allowed = LogIndex::new(last.get().saturating_sub(MOST_JUDGED - 1));
+    let begin = first_since(history, since, last)?.max(earliest_allowed);
     let mut first = None;
     let mut until = now;
     for entry in decoded(history, begin, last) {
@@ -184,11 +184,11 @@ fn oldest<D: Disk>(
         }
     }
     let is_full = found.len() == query.most;
-    let seen = match found.last() {
+    let last_read = match found.last() {
         Some((index, _)) if is_full => *index,
         _ => upto,
     };
-    Ok((found, Some(seen.next()).filter(|next| *next <= end)))
+    Ok((found, Some(last_read.next()).filter(|next| *next <= end)))
 }
 
 fn newest<D: Disk>(
@@ -200,32 +200,32 @@ fn newest<D: Disk>(
     let seals = log.seals();
     let mut found = Vec::new();
     let mut upto = end;
-    let least = end.get().saturating_sub(MOST_READ);
-    while begin <= upto && least < upto.get() && found.len() < query.most {
+    let read_limit = end.get().saturating_sub(MOST_READ);
+    while begin <= upto && read_limit < upto.get() && found.len() < query.most {
         let chapter = seals.partition_point(|seal| seal.last.index < upto);
         let first = seals
             .get(chapter)
             .map(|seal| seal.first.index)
             .filter(|first| *first <= upto);
-        let part = LogIndex::new(upto.get().saturating_sub(PART - 1));
+        let part_start = LogIndex::new(upto.get().saturating_sub(PART - 1));
         // After the last chapter, a part may overlap that chapter, which costs little and repeats
         // nothing.
-        let from = first.unwrap_or(part).max(begin).max(LogIndex::new(1));
-        let room = query.most - found.len();
-        let mut last = VecDeque::new();
+        let from = first.unwrap_or(part_start).max(begin).max(LogIndex::new(1));
+        let free_slots = query.most - found.len();
+        let mut newest_matches = VecDeque::new();
         for entry in matching(log, query, from, upto) {
-            if last.len() == room {
-                last.pop_front();
+            if newest_matches.len() == free_slots {
+                newest_matches.pop_front();
             }
-            last.push_back(entry?);
+            newest_matches.push_back(entry?);
         }
-        let is_full = last.len() == room;
-        found.extend(last.into_iter().rev());
-        let seen = match found.last() {
+        let is_full = newest_matches.len() == free_slots;
+        found.extend(newest_matches.into_iter().rev());
+        let oldest_read = match found.last() {
             Some((index, _)) if is_full => *index,
             _ => from,
         };
-        upto = LogIndex::new(seen.get().saturating_sub(1));
+        upto = LogIndex::new(oldest_read.get().saturating_sub(1));
     }
     Ok((
         found,
@@ -254,11 +254,11 @@ fn matching<'a, D: Disk>(
         Ok(entries) => entries.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],
     });
-    let all = (!is_permanent)
+    let all_entries = (!is_permanent)
         .then(|| decoded(log.history(), from, upto))
         .into_iter()
         .flatten();
-    permanent.chain(all).filter(move |entry| {
+    permanent.chain(all_entries).filter(move |entry| {
         entry.as_ref().map_or(true, |(index, envelope)| {
             (from..=upto).contains(index) && query.filter.fits(envelope)
         })

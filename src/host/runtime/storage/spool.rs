@@ -52,8 +52,11 @@ impl SpoolHandle {
     }
 
     /// Reads records back.
-    pub(crate) fn read(&self, from: OriginSequence, most: usize) {
-        self.send(SpoolOrder::Read { from, most });
+    pub(crate) fn read(&self, from: OriginSequence, max_records: usize) {
+        self.send(SpoolOrder::Read {
+            from,
+            most: max_records,
+        });
     }
 
     fn send(&self, order: SpoolOrder) {

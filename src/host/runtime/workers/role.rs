@@ -33,12 +33,12 @@ impl WorkerRole {
 
     /// The number by which a launcher that was started with `roles` identifies this role.
     pub(super) fn number_among(&self, roles: &[Self]) -> Option<usize> {
-        let (listed, more) = if let Self::Bridge(more) = self {
-            (&Self::Bridge(0), *more)
+        let (listed, offset) = if let Self::Bridge(offset) = self {
+            (&Self::Bridge(0), *offset)
         } else {
             (self, 0)
         };
-        Some(roles.iter().position(|known| known == listed)? + more)
+        Some(roles.iter().position(|role| role == listed)? + offset)
     }
 
     /// The role with this number.

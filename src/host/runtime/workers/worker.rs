@@ -79,7 +79,7 @@ fn ignore_signals() -> std::io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_io()
         .build()?;
-    let _inside = runtime.enter();
+    let _runtime_guard = runtime.enter();
     let signals = [
         SignalKind::terminate(),
         SignalKind::interrupt(),

@@ -116,7 +116,7 @@ pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn
         name.chapter < newest.chapter
             && local_states
                 .iter()
-                .all(|other_name| other_name.chapter != name.chapter)
+                .all(|local| local.chapter != name.chapter)
     };
     for name in offered(repair_source).into_iter().rev().filter(is_lacking) {
         if state(history, repair_source, name, &|_| true).is_err() {

@@ -59,8 +59,8 @@ impl RepairSource for Folder {
     ) -> Result<FilePart, BulkError> {
         let refused = |reason| BulkError::Refused { host: HOST, reason };
         // A large file comes in parts.
-        let most = if name.ends_with(".zst") { 50 } else { 1 << 20 };
-        file_part(&StdDisk, &self.0, chapter, name, offset, most).map_err(refused)
+        let max_bytes = if name.ends_with(".zst") { 50 } else { 1 << 20 };
+        file_part(&StdDisk, &self.0, chapter, name, offset, max_bytes).map_err(refused)
     }
 }
 
@@ -72,8 +72,8 @@ fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
         (1..=3).flat_map(|chapter| chapter::file_names().map(move |name| (chapter, name)))
     {
         let path = directory(&local, chapter).join(name);
-        let whole = fs::read(&path).unwrap();
-        for damage in [Some(flipped(&whole)), None] {
+        let original = fs::read(&path).unwrap();
+        for damage in [Some(flipped(&original)), None] {
             match &damage {
                 Some(bytes) => fs::write(&path, bytes).unwrap(),
                 None => fs::remove_file(&path).unwrap(),
@@ -86,7 +86,7 @@ fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
                 .unwrap();
             assert_eq!(
                 fs::read(&path).unwrap(),
-                whole,
+                original,
                 "{name} of chapter {chapter}"
             );
             local.check();
@@ -134,23 +134,23 @@ fn a_chapter_that_no_host_has_stops_the_start_and_stays_as_it_is() {
 fn a_file_counts_as_erased_only_if_the_other_host_noted_that() {
     let local = Host::new("erased-own");
     let peer = Host::new("erased-peer");
-    let here = directory(&local, 1).join("attack.zst");
-    let there = directory(&peer, 1).join("attack.zst");
-    fs::remove_file(&here).unwrap();
-    let kept = fs::read(&there).unwrap();
-    fs::remove_file(&there).unwrap();
-    let lost = local
+    let local_path = directory(&local, 1).join("attack.zst");
+    let peer_path = directory(&peer, 1).join("attack.zst");
+    fs::remove_file(&local_path).unwrap();
+    let kept = fs::read(&peer_path).unwrap();
+    fs::remove_file(&peer_path).unwrap();
+    let error = local
         .repair(&mut Others(vec![peer.data.clone()]))
         .unwrap_err()
         .to_string();
     assert!(
-        lost.contains("attack.zst of chapter 1 is missing"),
-        "{lost}"
+        error.contains("attack.zst of chapter 1 is missing"),
+        "{error}"
     );
-    fs::write(&there, kept).unwrap();
+    fs::write(&peer_path, kept).unwrap();
     chapter::erase(&StdDisk, &peer.data, ChapterNumber::new(1)).unwrap();
     local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
-    assert!(!here.exists());
+    assert!(!local_path.exists());
     local.check();
 }
 

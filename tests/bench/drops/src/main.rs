@@ -43,12 +43,12 @@ const RULES: &str = include_str!("../../../../src/actuators/firewall/script_gold
 const DEVICES: &str = r#"{ "wan0", "wan1.7" }"#;
 
 fn main() -> anyhow::Result<()> {
-    let mut words = std::env::args().skip(1).map(|word| word.parse::<u32>());
-    let frames = words.next().transpose()?.unwrap_or(300_000);
-    let rounds = words.next().transpose()?.unwrap_or(15);
-    let mut one = CpuSet::new();
-    one.set(0);
-    sched_setaffinity(None, &one)?;
+    let mut arguments = std::env::args().skip(1).map(|word| word.parse::<u32>());
+    let frames = arguments.next().transpose()?.unwrap_or(300_000);
+    let rounds = arguments.next().transpose()?.unwrap_or(15);
+    let mut first_cpu = CpuSet::new();
+    first_cpu.set(0);
+    sched_setaffinity(None, &first_cpu)?;
     run(
         "ip",
         &["link", "add", HERE, "type", "veth", "peer", "name", THERE],
@@ -157,10 +157,10 @@ fn load(addresses: u32) -> anyhow::Result<Ebpf> {
     let read = std::fs::read(&object);
     std::fs::remove_file(&object)?;
     let mut ebpf = Ebpf::load(&read?)?;
-    let mut held: HashMap<_, [u8; 4], [u64; 6]> =
+    let mut blocked: HashMap<_, [u8; 4], [u64; 6]> =
         ebpf.map_mut("held4").context("held4")?.try_into()?;
     for address in 0..addresses {
-        held.insert(
+        blocked.insert(
             (FIRST + address).to_be_bytes(),
             [0, u64::MAX, 0, 0, 0, u64::MAX / 2],
             0,
@@ -227,13 +227,13 @@ fn try_to_send(ebpf: &mut Ebpf, frames: u32) -> anyhow::Result<f64> {
         .context("the sender")?
         .try_into()?;
     sender.test_run(options)?;
-    let took = spent()? - started;
+    let elapsed_nanos = spent()? - started;
     let received = received()? - before;
     ensure!(
         u64::from(frames) * 99 / 100 <= received,
         "only {received} of {frames} frames were received"
     );
-    Ok(took as f64 / f64::from(frames))
+    Ok(elapsed_nanos as f64 / f64::from(frames))
 }
 
 /// The processor time in nanoseconds of this process, which sends, and of the kernel thread that
@@ -255,7 +255,7 @@ fn spent() -> anyhow::Result<u64> {
 fn received() -> anyhow::Result<u64> {
     let devices = std::fs::read_to_string("/proc/self/net/dev")?;
     let counts = devices
-        .by_account()
+        .lines()
         .find_map(|line| line.trim().strip_prefix(HERE))
         .context("the device")?;
     Ok(counts

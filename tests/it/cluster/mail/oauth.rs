@@ -49,7 +49,7 @@ fn mail_signs_in_with_each_grant_and_waits_at_a_daily_limit() {
     let account = json!({ "type": "service_account", "client_email": "palisade@project.example", "private_key": key });
     let test = || said(&cluster, "mail test");
     let accepted = "> AUTH XOAUTH2 (hidden)\n< 235";
-    for (options, secret, words) in [
+    for (options, secret, expected_text) in [
         (
             &microsoft,
             "expired".to_owned(),
@@ -63,7 +63,7 @@ fn mail_signs_in_with_each_grant_and_waits_at_a_daily_limit() {
             &set(&cluster, &server, options, Some(&secret)),
             &["mail server: 127.0.0.1"],
         );
-        assert_has(&test(), &[words]);
+        assert_has(&test(), &[expected_text]);
     }
     assert_eq!(server.mails().last().unwrap()["ehlo"], "pbx.example.net");
     assert_has(&test(), &[accepted]);

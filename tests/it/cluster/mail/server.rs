@@ -42,12 +42,12 @@ impl SmtpServer {
         );
         let folder = Scratch::new("smtp");
         // The certificate is its own CA, like one from `openssl req -x509`.
-        let mut wanted = rcgen::CertificateParams::new([address.to_owned()]).unwrap();
+        let mut parameters = rcgen::CertificateParams::new([address.to_owned()]).unwrap();
         let key = rcgen::KeyPair::generate().unwrap();
-        wanted.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         fs::write(
             folder.path().join("both.pem"),
-            wanted.self_signed(&key).unwrap().pem() + &key.serialize_pem(),
+            parameters.self_signed(&key).unwrap().pem() + &key.serialize_pem(),
         )
         .unwrap();
         let mut command = Command::new(PYTHON);
@@ -126,10 +126,10 @@ impl SmtpServer {
 
     /// The mails to an address whose subject has these words.
     pub(crate) fn mails_to(&self, to: &str, subject: &str) -> Vec<Value> {
-        let is_it = |mail: &Value| {
+        let matches = |mail: &Value| {
             mail["recipients"][0] == to && mail["subject"].as_str().unwrap().contains(subject)
         };
-        self.mails().into_iter().filter(is_it).collect()
+        self.mails().into_iter().filter(matches).collect()
     }
 
     /// Waits for a mail to this address whose subject has these words, and returns its text.

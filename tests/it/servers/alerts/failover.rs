@@ -43,7 +43,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     let is_notice = |mail: &&serde_json::Value| {
         ["Servers Without Failover", "Servers Back"]
             .iter()
-            .any(|candidate| mail["subject"].to_string().contains(candidate))
+            .any(|subject| mail["subject"].to_string().contains(subject))
     };
     let mails = |site: &AlertFixture| {
         site.mail
@@ -60,18 +60,18 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
             .contains("the failover is manual")
     };
     wait_until("the notice about the manual failover is open", is_noticed);
-    let before = mails(&site);
+    let mails_before = mails(&site);
 
     site.lab.kill(Host2);
     let dead = [("failover-held", "host2"), ("host-inactive", "host2")];
     let alert = site.tells_of(&dead);
     let text = alert["text"].as_str().unwrap();
-    for words in [
+    for phrase in [
         "old) fails over to host1 automatically",
         "old) waits for a manual takeover",
         "held has no recovery point",
     ] {
-        assert!(text.contains(words), "{text}");
+        assert!(text.contains(phrase), "{text}");
     }
     assert!(
         alert["remedy"]
@@ -97,7 +97,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     );
     assert_eq!(
         mails(&site),
-        before + 1,
+        mails_before + 1,
         "{:?}",
         site.mail.mails_to(RECIPIENT, "")
     );
@@ -105,10 +105,10 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     site.lab.revive(Host2);
     site.ends(&dead);
     site.wait_until_it_runs_on("held", "host2");
-    let said = site.run("server failback --all-of host2 --when-idle --deadline 1m");
+    let output = site.run("server failback --all-of host2 --when-idle --deadline 1m");
     assert!(
-        said.contains("auto runs on host2") && said.contains("manual runs on host2"),
-        "{said}"
+        output.contains("auto runs on host2") && output.contains("manual runs on host2"),
+        "{output}"
     );
 }
 

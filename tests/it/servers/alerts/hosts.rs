@@ -79,10 +79,10 @@ fn a_host_that_does_not_protect_is_told_of() {
             "[syslog]\nserver = \"10.77.0.66\"\nca = \"ca.pem\"\n[alerts]",
         ),
     ];
-    for (kind, right, wrong) in changes {
-        site.reconfigure(Host3, right, wrong);
+    for (kind, original, broken) in changes {
+        site.reconfigure(Host3, original, broken);
         site.tells_of(&[(kind, "host3")]);
-        site.reconfigure(Host3, wrong, right);
+        site.reconfigure(Host3, broken, original);
         site.ends(&[(kind, "host3")]);
     }
 
@@ -101,12 +101,12 @@ fn a_host_that_does_not_protect_is_told_of() {
     drop(owner);
     site.ends(&[("firewall-failing", "host3")]);
 
-    let behind = [
+    let slow_clock = [
         ("LD_PRELOAD", FAKETIME),
         ("FAKETIME", "-10m"),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
     ];
-    site.lab.cluster.restart_with(Host3, &behind);
+    site.lab.cluster.restart_with(Host3, &slow_clock);
     site.tells_of(&[("clock", "host3")]);
     site.lab.cluster.restart_with(Host3, &[]);
     site.ends(&[("clock", "host3")]);
@@ -121,20 +121,20 @@ fn a_copied_host_is_told_of() {
     let copy = original.with_file_name("copy");
     site.lab.cluster.kill(Host3);
     output_of(Command::new("cp").arg("-a").arg(&original).arg(&copy));
-    let arrivals = |site: &AlertFixture, place| {
+    let connection_count = |site: &AlertFixture, place| {
         site.lab
             .cluster
             .log(place)
             .matches("peer connected from=3 ")
             .count()
     };
-    let before = [Host1, Host2].map(|place| (place, arrivals(&site, place)));
+    let before = [Host1, Host2].map(|place| (place, connection_count(&site, place)));
     site.lab.cluster.restart(Host3);
     // The status still says "active" from before, and the first to connect counts as the original.
     wait_until("the original is back", || {
         before
             .iter()
-            .all(|(place, count)| *count < arrivals(&site, *place))
+            .all(|(place, count)| *count < connection_count(&site, *place))
     });
     fs::remove_file(copy.join("data/home")).unwrap();
     let file = copy.join("palisade.toml");

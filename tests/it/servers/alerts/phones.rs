@@ -50,8 +50,12 @@ impl Phones {
             spread: Duration::ZERO,
         };
         let stop = Stop::new();
-        let inside = stop.clone();
-        let run = move || office::run(&options, &inside, |_| ()).map(drop).unwrap();
+        let thread_stop = stop.clone();
+        let run = move || {
+            office::run(&options, &thread_stop, |_| ())
+                .map(drop)
+                .unwrap()
+        };
         Self(
             stop,
             Some(thread_in(&site.lab.cluster.network, Office, run)),
@@ -110,9 +114,9 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
             .all(|phone| phone["blocked"] == true && phone["address"] == json!(office))
     );
     site.run(&format!("unblock {office}"));
-    let mend =
+    let fix_password =
         "sed -i s/forgotten/Kx7-110-vQ/ /etc/asterisk/pjsip.conf; asterisk -rx 'core reload'";
-    site.lab.inside("pbx", mend);
+    site.lab.inside("pbx", fix_password);
     site.ends(&troubles);
 
     let signal = |name| {

@@ -120,14 +120,14 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
         Host1,
         &format!("qemu-img convert -f raw -O qcow2 {disk} {disk}.qcow2"),
     );
-    let how = "--engine qemu --allow-emulation --memory 64M --grace 1 --no-start";
-    site.run(&format!("server add vm --image {disk}.qcow2 {how}"));
-    let others = site.lab.pool_named(Host1, "qcow2").join("others");
+    let options = "--engine qemu --allow-emulation --memory 64M --grace 1 --no-start";
+    site.run(&format!("server add vm --image {disk}.qcow2 {options}"));
+    let filler = site.lab.pool_named(Host1, "qcow2").join("others");
     site.shell(
         Host1,
         &format!(
             "! dd if=/dev/zero of={0} bs=1M && ! dd if=/dev/zero bs=1k >>{0}",
-            others.display()
+            filler.display()
         ),
     );
     site.lab.attempt(Host1, "server start vm");
@@ -138,7 +138,7 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
         "vm is paused, since its pool qcow2 is full"
     );
     assert_eq!(site.lab.server("vm")["state"], "paused");
-    fs::remove_file(others).unwrap();
+    fs::remove_file(filler).unwrap();
     site.ends(&paused);
     assert_eq!(site.kinds_about("vm"), ["server-paused"]);
 }

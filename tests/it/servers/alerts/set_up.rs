@@ -80,14 +80,14 @@ fn matters_of_set_up_are_told_of() {
     });
     let key = site.lab.cluster.data(Host2).with_file_name("host.key");
     fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
-    let all = [
+    let expected = [
         ("watch-only", ""),
         ("feed-failing", "lost"),
         ("license", ""),
         ("secrets", "host2"),
         ("messages-failed", ""),
     ];
-    site.tells_of(&all);
+    site.tells_of(&expected);
 
     fs::write(site.mail.file("back"), "").unwrap();
     site.run("mail retry");
@@ -95,7 +95,7 @@ fn matters_of_set_up_are_told_of() {
     site.run("feeds remove lost");
     apply_license(&site, 400);
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
-    site.ends(&all);
+    site.ends(&expected);
     assert!(
         site.kinds_about("host1").is_empty(),
         "the setting explains that no host drops"

@@ -21,9 +21,9 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
     site.run("server add pbx2 --template registrar --grace 1 --check sip --restart-when-silent on");
     site.run("server add web --grace 1");
     site.lab.register_at("10.77.0.20");
-    let is_asked = |name| site.lab.server(name)["service"]["state"] == "answering";
+    let is_answering = |name| site.lab.server(name)["service"]["state"] == "answering";
     wait_for(DEADLINES, "both answer", || {
-        is_asked("pbx1") && is_asked("pbx2")
+        is_answering("pbx1") && is_answering("pbx2")
     });
     site.run("server restart pbx1");
     site.wait_for_state("pbx1", "running");
@@ -109,14 +109,14 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
         "ip address add 10.77.0.90/32 dev eth0; arping -q -U -c 1 -I eth0 -s 10.77.0.90 10.77.0.90";
     site.lab.inside("forger", forge);
 
-    let all = [
+    let expected = [
         ("filter-observed", "old"),
         ("packets-filtered", "forger"),
         ("server-failed", "unplugged"),
         ("server-keeps-ending", "broken"),
     ];
     assert!(
-        site.tells_of(&all)["text"]
+        site.tells_of(&expected)["text"]
             .as_str()
             .unwrap()
             .ends_with("exit code 7")
@@ -139,6 +139,6 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
     site.shell(Host1, "ip link add br1 up type bridge");
     site.run("server set forger --allow-address 10.77.0.90");
     site.run("server set old --address-filter on");
-    site.ends(&all);
+    site.ends(&expected);
     assert_eq!(site.kinds_about("broken"), ["server-keeps-ending"]);
 }

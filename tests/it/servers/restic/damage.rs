@@ -30,13 +30,13 @@ impl Lab {
     /// Runs a command that needs exclusive use of the repository, and returns whether it has
     /// succeeded.
     pub(in crate::servers) fn when_repository_is_free(&self, line: &str) -> bool {
-        let mut ended = (0, String::new());
+        let mut result = (0, String::new());
         wait_for(3, "the repository is free", || {
-            ended = self.attempt(Host1, line);
-            !ended.1.contains("tasks at work")
+            result = self.attempt(Host1, line);
+            !result.1.contains("tasks at work")
         });
-        println!("{line}: {}", ended.1.trim());
-        ended.0 == 0
+        println!("{line}: {}", result.1.trim());
+        result.0 == 0
     }
 
     fn has_failing_repository(&self) -> bool {
@@ -60,22 +60,22 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
     assert!(lab.when_repository_is_free("backup dataset check cloud"));
     let mut prng = Prng::new(number_in("PALISADE_SEED", 1));
     for round in 0..number_in("PALISADE_DAMAGE_ROUNDS", 1) as usize {
-        let which = prng.next_u64() as usize;
-        let place = prng.next_u64() as usize;
+        let file_choice = prng.next_u64() as usize;
+        let offset = prng.next_u64() as usize;
         let folder = ["data", "index", "snapshots"][round % 3];
-        let harm = ["change", "cut", "remove"][round / 3 % 3];
+        let damage = ["change", "cut", "remove"][round / 3 % 3];
         let files = files_in(&repository.join(folder));
-        let file = &files[which % files.len()];
+        let file = &files[file_choice % files.len()];
         let mut bytes = fs::read(file).unwrap();
-        let place = place % bytes.len();
+        let offset = offset % bytes.len();
         println!(
-            "round {round}: {harm} a file of {} bytes in {folder}, at {place}",
+            "round {round}: {damage} a file of {} bytes in {folder}, at {offset}",
             bytes.len()
         );
-        bytes[place] ^= 1;
-        match harm {
+        bytes[offset] ^= 1;
+        match damage {
             "change" => fs::write(file, &bytes).unwrap(),
-            "cut" => fs::write(file, &bytes[..place]).unwrap(),
+            "cut" => fs::write(file, &bytes[..offset]).unwrap(),
             _ => fs::remove_file(file).unwrap(),
         }
 

@@ -70,7 +70,7 @@ impl RestServer {
 
 impl Drop for RestServer {
     fn drop(&mut self) {
-        let _ended = self.process.kill().and_then(|()| self.process.wait());
+        let _ = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 
@@ -110,10 +110,10 @@ fn an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven() {
     wait_for(4, "a backup is proven", || {
         lab.server("pbx1")["safety"]["backup_proven_at"].is_string()
     });
-    let shown = ["backup dataset list", "backup list", "readiness", "alerts"]
+    let output = ["backup dataset list", "backup list", "readiness", "alerts"]
         .map(|line| lab.attempt(Host1, line).1)
         .concat();
-    println!("{shown}");
+    println!("{output}");
     assert!(
         [
             "its server deletes nothing",
@@ -121,10 +121,10 @@ fn an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven() {
             "1 of 1; longest ago pbx1"
         ]
         .iter()
-        .all(|words| shown.contains(words))
+        .all(|phrase| output.contains(phrase))
     );
     assert!(
-        !shown.contains("dataset cloud")
+        !output.contains("dataset cloud")
             && lab
                 .rows("tasks")
                 .iter()

@@ -70,7 +70,7 @@ impl Guest {
     }
 
     fn guess(&self, address: &str, count: u32) -> u32 {
-        let words = [
+        let arguments = [
             self.network.as_str(),
             "python3",
             "-c",
@@ -78,7 +78,7 @@ impl Guest {
             address,
             &count.to_string(),
         ];
-        output_of(Command::new("nsenter").args(words))
+        output_of(Command::new("nsenter").args(arguments))
             .trim()
             .parse()
             .unwrap()
@@ -106,8 +106,8 @@ impl Registrar {
 
 impl Drop for Registrar {
     fn drop(&mut self) {
-        let _killed = self.0.kill();
-        let _waited = self.0.wait();
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 

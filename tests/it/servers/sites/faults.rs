@@ -134,23 +134,25 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        let at = (state >> 33) % (NOISE_MIB << 20);
+        let fault_offset = (state >> 33) % (NOISE_MIB << 20);
         write_noise(&lab);
         let before = lab.received_bytes(ELSEWHERE);
-        let known = newest_copy(&lab)["id"].clone();
+        let previous_task = newest_copy(&lab)["id"].clone();
         output_of(
             lab.command(Host1, "replication run geo --no-wait")
                 .stderr(Stdio::null()),
         );
-        wait_for(2, "the task begins", || newest_copy(&lab)["id"] != known);
+        wait_for(2, "the task begins", || {
+            newest_copy(&lab)["id"] != previous_task
+        });
         wait_for(2, "the transfer reaches its place", || {
-            before + at <= lab.received_bytes(ELSEWHERE)
+            before + fault_offset <= lab.received_bytes(ELSEWHERE)
         });
         cause(&mut lab, fault);
         lab.settle();
         let task = newest_copy(&lab);
         println!(
-            "{fault:?} at byte {at}: {} in attempt {}, resumed from {}",
+            "{fault:?} at byte {fault_offset}: {} in attempt {}, resumed from {}",
             task["state"], task["attempt"], task["resumed_from"]
         );
         if task["state"] != "completed" {
@@ -235,10 +237,10 @@ fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
         assert_eq!(output_of(&mut curl), "401");
     }
     lab.run_at(ELSEWHERE, "site remove main");
-    let (code, said) = lab.attempt(Host1, "site points offsite");
+    let (code, output) = lab.attempt(Host1, "site points offsite");
     assert!(
-        code != 0 && said.contains("does not accept this pairing"),
-        "{said}"
+        code != 0 && output.contains("does not accept this pairing"),
+        "{output}"
     );
     assert!(
         !lab.rows_at(ELSEWHERE, "site points").is_empty(),

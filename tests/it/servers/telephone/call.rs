@@ -83,8 +83,8 @@ impl Call {
         let sound = Arc::new(Sound::default());
         let speaking = Arc::clone(&sound);
         let listening = Arc::clone(&sound);
-        let ear = media.try_clone().unwrap();
-        thread::spawn(move || listening.listen(&ear));
+        let receive_socket = media.try_clone().unwrap();
+        thread::spawn(move || listening.listen(&receive_socket));
         thread::spawn(move || speaking.speak(&media));
         Self { dialog, sound }
     }
@@ -157,22 +157,22 @@ impl Sound {
                 (number * SAMPLES).to_be_bytes(),
                 *b"echo",
             ];
-            let _lost = media.send(&[header.concat(), samples(number.to_be_bytes())].concat());
+            let _ = media.send(&[header.concat(), samples(number.to_be_bytes())].concat());
             self.sent.store(number + 1, SeqCst);
         }
     }
 
     fn listen(&self, media: &UdpSocket) {
-        let mut heard = [0; 2_048];
+        let mut buffer = [0; 2_048];
         let mut last = Instant::now();
         while !self.stop.wait(Duration::ZERO) {
-            let Ok(length) = media.recv(&mut heard) else {
+            let Ok(length) = media.recv(&mut buffer) else {
                 continue;
             };
             let mut longest = self.longest_gap.lock().unwrap();
             let now = Instant::now();
             *longest = longest.max(now - std::mem::replace(&mut last, now));
-            let echo = &heard[RTP_HEADER_BYTES..length];
+            let echo = &buffer[RTP_HEADER_BYTES..length];
             let is_ours = echo
                 .first_chunk()
                 .is_some_and(|number| echo == samples(*number));
@@ -221,7 +221,7 @@ impl Dialog {
         let proof = sip::parse(&refusal)
             .unwrap()
             .challenge()
-            .map(|asked| digest::authorization(&asked, &answer));
+            .map(|challenge| digest::authorization(&challenge, &answer));
         let proof =
             proof.unwrap_or_else(|| panic!("no challenge: {}", String::from_utf8_lossy(&refusal)));
         let answer = self.ask("INVITE", |request| {
@@ -242,17 +242,17 @@ impl Dialog {
         }
         let branch = format!("z9hG4bK-{}-{}", self.id, self.cseq);
         let request = finish(self.request(method, &branch)).build();
-        let mut heard = [0; 4_096];
+        let mut buffer = [0; 4_096];
         let mut answer = Vec::new();
         let mut is_due = true;
         wait(&format!("{method} is answered"), || {
             if is_due {
-                let _lost = self.socket.send(&request);
+                let _ = self.socket.send(&request);
             }
             answer = self
                 .socket
-                .recv(&mut heard)
-                .map_or_else(|_| Vec::new(), |length| heard[..length].to_vec());
+                .recv(&mut buffer)
+                .map_or_else(|_| Vec::new(), |length| buffer[..length].to_vec());
             is_due = answer.is_empty();
             sip::parse(&answer).is_ok_and(|message| {
                 message.branch() == Some(branch.as_bytes()) && Some(200) <= message.status()

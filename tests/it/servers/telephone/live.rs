@@ -43,14 +43,14 @@ fn lab_for_machines(test: &str) -> Option<Lab> {
     Some(lab)
 }
 
-fn create(lab: &Lab, image: &str, more: &str) {
+fn create(lab: &Lab, image: &str, options: &str) {
     let image = Path::new(TOOLS)
         .join(image)
         .canonicalize()
         .expect("`scripts/setup.sh hosting` builds it");
     let machine = "--engine qemu --allow-emulation --grace 300 --host host1";
     lab.run(&format!(
-        "server add pbx {machine} --address {PBX} --image {} {more}",
+        "server add pbx {machine} --address {PBX} --image {} {options}",
         image.display()
     ));
 }
@@ -85,11 +85,11 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
     let firmware = std::env::var("PALISADE_FIRMWARE").unwrap_or_else(|_| "bios".to_owned());
     let public = key.with_extension("pub");
     let user_data = user_data.display();
-    let more = format!(
+    let options = format!(
         "--memory 768M --disk 2G --firmware {firmware} --ssh-key {} --user-data {user_data}",
         public.display()
     );
-    create(&lab, "cloud-disk/disk.qcow2", &more);
+    create(&lab, "cloud-disk/disk.qcow2", &options);
     in_office(&lab, || {
         let mut customer = CustomerWorkload::arrive();
         let mut ssh = Command::new("ssh");
@@ -201,7 +201,8 @@ impl<'a> BareQemu<'a> {
             )),
             ""
         );
-        let [mut qmp, mut its_qmp] = [self, &target].map(|side| Qmp::connect(side.folder.path()));
+        let [mut qmp, mut target_qmp] =
+            [self, &target].map(|side| Qmp::connect(side.folder.path()));
         qmp.until("query-jobs", "\"ready\"");
         qmp.ask(r#""migrate-set-capabilities", "arguments": {"capabilities": [{"capability": "pause-before-switchover", "state": true}]}"#);
         qmp.ask(&format!(
@@ -210,8 +211,8 @@ impl<'a> BareQemu<'a> {
         qmp.until("query-migrate", "pre-switchover");
         qmp.ask(r#""block-job-cancel", "arguments": {"device": "disk"}"#);
         qmp.until("query-jobs", "[]");
-        its_qmp.ask("\"nbd-server-stop\"");
-        drop(its_qmp);
+        target_qmp.ask("\"nbd-server-stop\"");
+        drop(target_qmp);
         qmp.ask(r#""migrate-continue", "arguments": {"state": "pre-switchover"}"#);
         qmp.until("query-migrate", "\"completed\"");
         wait("it runs at the target", || is_running(target.folder.path()));
@@ -221,7 +222,7 @@ impl<'a> BareQemu<'a> {
 
 impl Drop for BareQemu<'_> {
     fn drop(&mut self) {
-        let _ended = self.qemu.kill().and_then(|()| self.qemu.wait());
+        let _ = self.qemu.kill().and_then(|()| self.qemu.wait());
     }
 }
 
@@ -253,11 +254,11 @@ impl Qmp {
         answer
     }
 
-    fn until(&mut self, query: &str, words: &str) {
+    fn until(&mut self, query: &str, expected: &str) {
         let mut rounds = (0..600_000).inspect(|_| thread::park_timeout(Duration::from_millis(1)));
         assert!(
-            rounds.any(|_| self.ask(&format!("\"{query}\"")).contains(words)),
-            "{query} never says {words}"
+            rounds.any(|_| self.ask(&format!("\"{query}\"")).contains(expected)),
+            "{query} never says {expected}"
         );
     }
 }
@@ -273,26 +274,27 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
     create(&lab, "reference-machine", "--memory 512M");
     in_office(&lab, || {
         let mut bare = BareQemu::start(&lab, Host1, false);
-        let [mut ours, mut theirs] = [Vec::new(), Vec::new()];
+        let [mut palisade_gaps, mut bare_gaps] = [Vec::new(), Vec::new()];
         for round in 0..ROUNDS {
             let call = Call::to_the_echo(100);
             let line = format!("server move pbx --to host{} --live", 2 - round % 2);
-            ours.push(call.longest_gap_during(|| drop(lab.run(&line))));
+            palisade_gaps.push(call.longest_gap_during(|| drop(lab.run(&line))));
             call.hang_up();
             lab.settle();
             let call = Call::to_the_echo_of(BARE_PBX, 100);
-            theirs.push(call.longest_gap_during(|| bare = bare.migrate()));
+            bare_gaps.push(call.longest_gap_during(|| bare = bare.migrate()));
             call.hang_up();
             let pause = &lab.rows("tasks")[0]["pause_ms"];
             println!(
                 "Palisade {:?} (paused {pause} ms), bare QEMU {:?}",
-                ours[round], theirs[round]
+                palisade_gaps[round], bare_gaps[round]
             );
         }
-        let [ours, theirs] = [ours, theirs].map(|mut gaps| *gaps.select_nth_unstable(ROUNDS / 2).1);
-        let ratio = ours.div_duration_f64(theirs);
+        let [palisade_gaps, bare_gaps] =
+            [palisade_gaps, bare_gaps].map(|mut gaps| *gaps.select_nth_unstable(ROUNDS / 2).1);
+        let ratio = palisade_gaps.div_duration_f64(bare_gaps);
         println!(
-            "median gap: Palisade {ours:?}, bare QEMU {theirs:?}, ratio {ratio:.2}, goal {GOAL}"
+            "median gap: Palisade {palisade_gaps:?}, bare QEMU {bare_gaps:?}, ratio {ratio:.2}, goal {GOAL}"
         );
     });
 }

@@ -13,8 +13,8 @@ use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
 use crate::servers::restic::protected::RestServer;
 use crate::support::{Scratch, wait_until};
 
-/// Runs `story` in the office, with a customer whose telephone system works.
-fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut CustomerWorkload) + Send) {
+/// Runs `scenario` in the office, with a customer whose telephone system works.
+fn with_customer(test: &str, scenario: impl FnOnce(&mut Lab, &mut CustomerWorkload) + Send) {
     let Some(mut lab) = bare_lab(test, OWN_SERVERS) else {
         return;
     };
@@ -26,7 +26,7 @@ fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut CustomerWorkload)
     std::thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
-            story(&mut lab, &mut CustomerWorkload::arrive());
+            scenario(&mut lab, &mut CustomerWorkload::arrive());
         });
     });
 }
@@ -114,7 +114,7 @@ impl S3Server {
 
 impl Drop for S3Server {
     fn drop(&mut self) {
-        let _ended = self.0.kill().and_then(|()| self.0.wait());
+        let _ = self.0.kill().and_then(|()| self.0.wait());
     }
 }
 
@@ -141,8 +141,8 @@ fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
             lab.lose_disks(&DemoNamespace::HOSTS);
             lab.run_at(ELSEWHERE, "storage init --loop 3G");
             let line = format!("backup dataset add cloud --password-stdin --restic {options}");
-            let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
-            assert!(code == 0 && said.contains("has 1 backup"), "{said}");
+            let (code, output) = lab.attempt_with(ELSEWHERE, &line, &password);
+            assert!(code == 0 && output.contains("has 1 backup"), "{output}");
             lab.run_at(
                 ELSEWHERE,
                 "backup restore pbx --with-trunks --network SPARE",
@@ -169,8 +169,8 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
                 "backup dataset add cloud --password-stdin --without-state --restic {}",
                 server.options
             );
-            let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
-            assert!(code == 0 && said.contains("has 1 backup"), "{said}");
+            let (code, output) = lab.attempt_with(ELSEWHERE, &line, &password);
+            assert!(code == 0 && output.contains("has 1 backup"), "{output}");
             lab.run_at(
                 ELSEWHERE,
                 "backup restore pbx --with-trunks --network SPARE",

@@ -51,23 +51,23 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     create_neighbour(&lab, is_machine.then(|| (scratch.path(), &store)));
 
     let office = lab.cluster.network.handle(Office).unwrap();
-    let said = thread::scope(|scope| {
+    let output = thread::scope(|scope| {
         let work = scope.spawn(|| {
             office.enter().unwrap();
-            let mut said = String::new();
+            let mut output = String::new();
             CustomerWorkload::arrive()
-                .loses_nothing_during(|| said = do_the_worst(&lab, is_machine));
-            said
+                .loses_nothing_during(|| output = do_the_worst(&lab, is_machine));
+            output
         });
         work.join()
             .unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))
     });
-    assert!(said.contains("the disk is full"), "{said}");
+    assert!(output.contains("the disk is full"), "{output}");
     // A VM's processes belong to its own kernel, and under emulation they end as fast as they
     // start.
     assert!(
-        is_machine || said.contains("no further process starts"),
-        "{said}"
+        is_machine || output.contains("no further process starts"),
+        "{output}"
     );
     let claims = [
         PBX.to_string(),
@@ -141,12 +141,15 @@ fn do_the_worst(lab: &Lab, is_machine: bool) -> String {
         address.ip(),
         address.port(),
     );
-    let said = match is_machine {
+    let output = match is_machine {
         true => run_in_machine(&script),
         false => lab.inside("neighbour", &script),
     };
-    assert!(flood.is_finished(), "the neighbour has not flooded: {said}");
-    said
+    assert!(
+        flood.is_finished(),
+        "the neighbour has not flooded: {output}"
+    );
+    output
 }
 
 fn run_in_machine(script: &str) -> String {

@@ -84,8 +84,8 @@ fn assert_the_call_works_and_counts_nowhere(lab: &Lab) {
             .all(|row| printed.contains(row)),
         "{printed}"
     );
-    let shown = output_of(&mut lab.command(Host1, "server test-call pbx --format json"));
-    let call: Value = serde_json::from_str(&shown).unwrap();
+    let json = output_of(&mut lab.command(Host1, "server test-call pbx --format json"));
+    let call: Value = serde_json::from_str(&json).unwrap();
     assert!(
         call["packets_echoed"].as_u64().unwrap() >= 90 && call["mos"].is_f64(),
         "{call}"
@@ -99,20 +99,20 @@ fn assert_the_call_works_and_counts_nowhere(lab: &Lab) {
 /// Gives the server an account as another PBX gets one, and returns what its first call prints.
 fn call_as(lab: &Lab, account: &str, password: &str, number: &str) -> String {
     let line = format!("server test-call pbx --account {account} --echo {number} --password-stdin");
-    let (input, mut typed) = std::io::pipe().unwrap();
-    writeln!(typed, "{}", password.trim()).unwrap();
-    drop(typed);
+    let (input, mut password_writer) = std::io::pipe().unwrap();
+    writeln!(password_writer, "{}", password.trim()).unwrap();
+    drop(password_writer);
     let output = lab.command(Host1, &line).stdin(input).output().unwrap();
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
 /// `trunk` is a number that the dial plan sends to a carrier, which is the echo here.
 fn assert_only_other_accounts_reach_a_trunk(lab: &Lab, template: &str, trunk: &str) {
-    let of_phone = shell(
+    let phone_password = shell(
         lab,
         &format!("sed -n 's/^100 //p' /etc/{template}/accounts"),
     );
-    let control = call_as(lab, "100", &of_phone, trunk);
+    let control = call_as(lab, "100", &phone_password, trunk);
     assert!(control.contains("has worked"), "{control}");
     let refused = call_as(
         lab,
@@ -148,11 +148,12 @@ fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
     assert!(harmless.contains("1 of 1"), "{harmless}");
     wait_for_call(&lab, "last", "update");
     for breakage in [BREAK_DIAL_PLAN, BREAK_RTP_RANGE] {
-        let told = update(&lab, breakage);
-        println!("{told}");
+        let outcome = update(&lab, breakage);
+        println!("{outcome}");
         assert!(
-            told.contains("its test call worked before") && told.contains("pbx was rolled back"),
-            "{told}"
+            outcome.contains("its test call worked before")
+                && outcome.contains("pbx was rolled back"),
+            "{outcome}"
         );
         wait_for_call(&lab, "last", "rollback");
     }

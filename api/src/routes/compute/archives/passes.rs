@@ -130,14 +130,19 @@ impl CommandSequence<'_> {
     }
 
     /// Gives the server the machine's address and MAC address, unless the caller has chosen others.
-    async fn give_nic(&self, wanted: NicRequest, arrival: &ImportResult, notes: &mut Vec<String>) {
-        let mut has_former = wanted.address.is_some() && wanted.address == arrival.address;
-        if let (None, Some(former)) = (wanted.address, arrival.address) {
+    async fn give_nic(
+        &self,
+        wanted: NicRequest,
+        import_result: &ImportResult,
+        notes: &mut Vec<String>,
+    ) {
+        let mut has_former = wanted.address.is_some() && wanted.address == import_result.address;
+        if let (None, Some(former)) = (wanted.address, import_result.address) {
             let request = NicRequest {
                 address: Some(former),
                 ..wanted.clone()
             };
-            let given = self
+            let result = self
                 .submit(
                     "former address",
                     ComputeCommand::AddAddress {
@@ -146,10 +151,10 @@ impl CommandSequence<'_> {
                     },
                 )
                 .await;
-            has_former = given.is_ok();
+            has_former = result.is_ok();
             notes.extend(refusal(
                 &format!("it has not got its old address {former}"),
-                given,
+                result,
             ));
         }
         if wanted.address.is_none() && !has_former {
@@ -158,20 +163,21 @@ impl CommandSequence<'_> {
                 server: self.server,
                 request: wanted.clone(),
             });
-            let given = probes::submit(self.app, &self.write.part_named(b"address"), command).await;
-            notes.extend(refusal("it has no address", given));
+            let result =
+                probes::submit(self.app, &self.write.part_named(b"address"), command).await;
+            notes.extend(refusal("it has no address", result));
         }
-        if has_former && wanted.mac.is_none() && arrival.mac.is_some() {
-            let given = self
+        if has_former && wanted.mac.is_none() && import_result.mac.is_some() {
+            let result = self
                 .change(
                     "mac",
                     ServerChange {
-                        mac: arrival.mac,
+                        mac: import_result.mac,
                         ..ServerChange::default()
                     },
                 )
                 .await;
-            notes.extend(refusal("it has not got its old MAC address", given));
+            notes.extend(refusal("it has not got its old MAC address", result));
         }
     }
 }
@@ -182,9 +188,9 @@ fn refusal<T>(what: &str, result: Result<T, ApiError>) -> Option<String> {
         .map(|error| format!("{what}: {}", error.detail()))
 }
 
-fn shown(arrival: &ImportResult) -> MovedIn {
+fn shown(import_result: &ImportResult) -> MovedIn {
     MovedIn {
-        changes: arrival
+        changes: import_result
             .changes
             .iter()
             .map(|line| escape_for_display(line))
@@ -199,21 +205,23 @@ pub(super) async fn settle(
     app: &App,
     write: IdempotentWrite,
     started: StartedTask,
-    arrival: &ImportResult,
+    import_result: &ImportResult,
     Choices { nic, has_memory }: Choices,
 ) -> StartedTask {
     let started = await_task(app, started, TASK_WAIT).await;
-    let mut moved = shown(arrival);
+    let mut moved = shown(import_result);
     let Some(server) = started.server.as_deref().and_then(ServerId::parse) else {
         return started;
     };
     let steps = CommandSequence { app, write, server };
     if let Some(wanted) = nic {
-        steps.give_nic(wanted, arrival, &mut moved.notes).await;
+        steps
+            .give_nic(wanted, import_result, &mut moved.notes)
+            .await;
     }
-    if !has_memory && arrival.memory_bytes.is_some() {
+    if !has_memory && import_result.memory_bytes.is_some() {
         let change = ServerChange {
-            memory_bytes: arrival.memory_bytes,
+            memory_bytes: import_result.memory_bytes,
             ..ServerChange::default()
         };
         moved.notes.extend(refusal(
@@ -260,19 +268,25 @@ fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
 }
 
 pub(super) async fn list_files(mut call: Call) -> Result<Response, ApiError> {
-    let visit = ServerAccess::of_server(&mut call).await?;
-    check_server(&visit.app, visit.server())?;
+    let server_access = ServerAccess::of_server(&mut call).await?;
+    check_server(&server_access.app, server_access.server())?;
     let access = GuestAccess::Download {
         path: "/".to_owned(),
         point: None,
     };
-    let session = visit
+    let session = server_access
         .enter(
             access,
-            SessionRequest::Archive(ArchiveSession::List(visit.server())),
+            SessionRequest::Archive(ArchiveSession::List(server_access.server())),
         )
         .await?;
-    attachment(visit, session, call.request.connection.disconnect, "files").await
+    attachment(
+        server_access,
+        session,
+        call.request.connection.disconnect,
+        "files",
+    )
+    .await
 }
 
 #[derive(Deserialize)]
@@ -286,39 +300,45 @@ pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
     let PassQuery {
         changes: has_changes,
     } = call.query()?;
-    let visit = ServerAccess::of_server(&mut call).await?;
-    let server = visit.server();
-    let label = check_server(&visit.app, visit.server())?;
+    let server_access = ServerAccess::of_server(&mut call).await?;
+    let server = server_access.server();
+    let label = check_server(&server_access.app, server_access.server())?;
     if let Some(label) = &label {
         CommandSequence {
-            app: &visit.app,
+            app: &server_access.app,
             write: call.write()?,
             server,
         }
         .snapshot(label)
         .await?;
     }
-    visit
+    server_access
         .record(GuestAccess::Upload {
             path: "/".to_owned(),
         })
         .await?;
     let mut parts = call.request.body.take_parts();
-    let disk_bytes = visit.app.ports.reads.views().compute.pass_limit(server);
+    let disk_bytes = server_access
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .pass_limit(server);
     let request = ArchiveSession::Pass {
         server,
         has_changes,
         disk_bytes,
     };
-    let arrival = send_archive(&visit, request, &mut parts).await;
-    if arrival.is_err() {
+    let import_result = send_archive(&server_access, request, &mut parts).await;
+    if import_result.is_err() {
         discard_rest(parts);
     }
     let notes =
         label.map(|label| format!("the server had run, so the snapshot {label} keeps what it had"));
     let moved = MovedIn {
         notes: Vec::from_iter(notes),
-        ..shown(&arrival.map_err(ApiError::closing)?)
+        ..shown(&import_result.map_err(ApiError::closing)?)
     };
     respond::json(StatusCode::OK, &moved)
 }

@@ -48,7 +48,7 @@ impl Scope {
         rights: &Rights,
         is_list: bool,
     ) -> Result<Systems, ApiError> {
-        let named: Vec<_> = if rights.reaches(SYSTEM) {
+        let named_systems: Vec<_> = if rights.reaches(SYSTEM) {
             views.endpoints.iter().map(|(network, _)| network).collect()
         } else {
             Vec::new()
@@ -78,12 +78,12 @@ impl Scope {
         };
         match (&self.server, &self.system) {
             (Some(typed), None) => {
-                let is_meant = |calls: &FormerCalls<'_>| {
+                let is_requested = |calls: &FormerCalls<'_>| {
                     calls.name == typed || ServerId::parse(typed) == Some(calls.server)
                 };
                 let id = find_server(views, rights, typed).or_else(|unknown| {
                     former()
-                        .find(is_meant)
+                        .find(is_requested)
                         .map(|calls| calls.server)
                         .ok_or(unknown)
                 })?;
@@ -105,7 +105,7 @@ impl Scope {
                         .addresses()
                         .any(|address| wanted == address.address.into())
                 });
-                let narrowest = named
+                let narrowest = named_systems
                     .into_iter()
                     .filter(|network| network.contains(&wanted))
                     .max_by_key(ipnet::IpNet::prefix_len);
@@ -117,7 +117,7 @@ impl Scope {
             (None, None) if is_list => Ok(servers
                 .map(of_server)
                 .chain(former().map(of_former))
-                .chain(named.into_iter().map(of_network))
+                .chain(named_systems.into_iter().map(of_network))
                 .collect()),
             _ => Err(ApiError::invalid_parameter(
                 "vps",
@@ -195,31 +195,33 @@ pub(super) async fn ask(
         // Use only one system, since accounts and offices of different owners must not be mixed.
         systems.truncate(1);
     }
-    let mut all = gather(&app, call.rights()?, &systems, &question).await;
-    all.more |= limit.is_some_and(|limit| limit < all.calls.len());
-    all.calls.truncate(limit.unwrap_or(1));
-    all.gaps.extend(switched_off(
+    let mut merged = gather(&app, call.rights()?, &systems, &question).await;
+    merged.more |= limit.is_some_and(|limit| limit < merged.calls.len());
+    merged.calls.truncate(limit.unwrap_or(1));
+    merged.gaps.extend(switched_off(
         &app.ports.reads.views(),
         &systems,
         has_messages,
     ));
-    for gap in all.gaps.iter_mut() {
+    for gap in merged.gaps.iter_mut() {
         gap.detail = describe(gap);
     }
-    let read = match scope {
-        _ if all.gaps.iter().any(|gap| gap.code == CallGapCode::Off)
-            && all.calls.is_empty()
-            && all.messages.is_empty() =>
+    let systems_read = match scope {
+        _ if merged.gaps.iter().any(|gap| gap.code == CallGapCode::Off)
+            && merged.calls.is_empty()
+            && merged.messages.is_empty() =>
         {
             BTreeSet::new()
         }
         Scope {
             server: None,
             system: None,
-        } => all.calls.iter().map(|(system, _)| *system).collect(),
+        } => merged.calls.iter().map(|(system, _)| *system).collect(),
         _ => systems.into_iter().map(|(system, _)| system).collect(),
     };
-    record(call, read, has_messages).await.map(|()| all)
+    record(call, systems_read, has_messages)
+        .await
+        .map(|()| merged)
 }
 
 /// Collects the hosts' replies. A long list is fetched in pages.
@@ -233,16 +235,16 @@ async fn gather(
         return ask_hosts(app, rights, systems, question).await;
     };
     let mut page = filter.clone();
-    let mut all = CallAnswer::default();
+    let mut merged = CallAnswer::default();
     loop {
-        page.limit = MAX_ASKED.min(filter.limit - all.calls.len());
+        page.limit = MAX_ASKED.min(filter.limit - merged.calls.len());
         let mut answer = ask_hosts(app, rights, systems, &CallQuestion::List(page.clone())).await;
         let is_last = answer.calls.len() < page.limit;
-        all.calls.extend(answer.calls.drain(..).take(page.limit));
-        page.before = all.calls.last().map(|(_, call)| call.id.clone());
-        if is_last || filter.limit <= all.calls.len() {
+        merged.calls.extend(answer.calls.drain(..).take(page.limit));
+        page.before = merged.calls.last().map(|(_, call)| call.id.clone());
+        if is_last || filter.limit <= merged.calls.len() {
             return CallAnswer {
-                calls: all.calls,
+                calls: merged.calls,
                 ..answer
             };
         }
@@ -256,10 +258,10 @@ async fn ask_hosts(
     question: &CallQuestion,
 ) -> CallAnswer {
     let answering = answering_hosts(app);
-    let asked = by_host(&app.ports.reads.views(), systems, |host| {
+    let systems_by_host = by_host(&app.ports.reads.views(), systems, |host| {
         answering.contains(&host)
     });
-    let answers = join_all(asked.into_iter().map(|(host, systems)| {
+    let answers = join_all(systems_by_host.into_iter().map(|(host, systems)| {
         let query = answering.contains(&host).then(|| CallQuery {
             systems,
             question: question.clone(),
@@ -285,7 +287,7 @@ async fn ask_hosts(
             None
         }
     };
-    let named = |host, gap| CallGap {
+    let with_host_name = |host, gap| CallGap {
         host: name(host).unwrap_or_default(),
         ..gap
     };
@@ -308,13 +310,13 @@ async fn ask_hosts(
             ..CallGap::default()
         };
         if answer.is_none() && is_needed(*host) {
-            gaps.push(named(*host, away));
+            gaps.push(with_host_name(*host, away));
         }
         gaps.extend(
             answer
                 .iter()
                 .flat_map(|answer| &answer.gaps)
-                .map(|gap| named(*host, gap.clone())),
+                .map(|gap| with_host_name(*host, gap.clone())),
         );
     }
     let lacks = answers
@@ -322,7 +324,8 @@ async fn ask_hosts(
         .flat_map(|(_, answer)| answer)
         .flat_map(|answer| &answer.lacks);
     gaps.extend(
-        joined(lacks.filter(|(host, _)| !has_answered(*host))).map(|(host, gap)| named(host, gap)),
+        joined(lacks.filter(|(host, _)| !has_answered(*host)))
+            .map(|(host, gap)| with_host_name(host, gap)),
     );
     let is_server = systems
         .iter()
@@ -362,14 +365,14 @@ fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<
 fn joined<'a>(
     lacks: impl Iterator<Item = &'a (HostId, CallGap)>,
 ) -> impl Iterator<Item = (HostId, CallGap)> {
-    let mut all = BTreeMap::<HostId, CallGap>::new();
+    let mut gap_by_host = BTreeMap::<HostId, CallGap>::new();
     let text = |time: &Option<Time>| time.clone().map(|time| time.0);
     for (host, gap) in lacks {
-        let known = all.entry(*host).or_insert_with(|| gap.clone());
+        let known = gap_by_host.entry(*host).or_insert_with(|| gap.clone());
         known.since = text(&known.since).min(text(&gap.since)).map(Time);
         known.until = text(&known.until).max(text(&gap.until)).map(Time);
     }
-    all.into_iter()
+    gap_by_host.into_iter()
 }
 
 /// Merges the hosts' replies. They may overlap, since several hosts may see one system's traffic or
@@ -380,7 +383,7 @@ fn merge(
     answers: Vec<(HostId, Option<CallAnswer>)>,
     is_server: bool,
 ) -> CallAnswer {
-    let mut all = CallAnswer::default();
+    let mut merged = CallAnswer::default();
     let mut seen_by = BTreeMap::new();
     let mut copies = BTreeMap::new();
     for (host, answer) in answers {
@@ -409,33 +412,34 @@ fn merge(
                 .or_insert(host)
                 == host
             {
-                all.calls.push((system, call));
+                merged.calls.push((system, call));
             }
         }
         let count = |series: &[QualitySeries]| series.first().map(|whole| whole.total().calls);
         if !is_server {
-            all.series.extend(series);
-        } else if count(&all.series) < count(&series) {
-            all.series = series;
+            merged.series.extend(series);
+        } else if count(&merged.series) < count(&series) {
+            merged.series = series;
         }
-        all.messages.extend(messages);
-        all.more |= more;
+        merged.messages.extend(messages);
+        merged.more |= more;
     }
-    all.calls.extend(
+    merged.calls.extend(
         copies
             .into_iter()
             .map(|((system, _), (_, call))| (system, call)),
     );
-    all.calls
+    merged
+        .calls
         .sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
-    all
+    merged
 }
 
 fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
-    let kept = systems
+    let retentions = systems
         .iter()
         .map(|(_, customer)| views.compute.call_retention(Some(customer)));
-    let code = match kept
+    let code = match retentions
         .map(|retention| (retention.summary_days, retention.message_days))
         .max()?
     {
@@ -460,11 +464,11 @@ fn describe(
     }: &CallGap,
 ) -> String {
     let host = if host.is_empty() { "a host" } else { host };
-    let to =
+    let truncated_time =
         |end, time: &Option<Time>| Some(time.as_ref()?.0.get(..end)?.replace('T', " ") + " UTC");
-    let since = to(19, since);
-    let exactly = to(19, until).unwrap_or_default();
-    let until = to(16, until).unwrap_or_default();
+    let since = truncated_time(19, since);
+    let until_to_the_second = truncated_time(19, until).unwrap_or_default();
+    let until = truncated_time(16, until).unwrap_or_default();
     match code {
         CallGapCode::Off => {
             "calls are not recorded; `palisade calls keep` shows the choice".to_owned()
@@ -480,7 +484,7 @@ fn describe(
                 .map(|since| format!("from {since} "))
                 .unwrap_or_default();
             format!(
-                "calls {since}up to {exactly} may be missing, since they were not copied from {host}"
+                "calls {since}up to {until_to_the_second} may be missing, since they were not copied from {host}"
             )
         }
         CallGapCode::CallsDropped => {
@@ -526,11 +530,11 @@ async fn record(
     }))
     .await?;
     let mut readings = lock(&app.audited_call_reads);
-    let room = MAX_READINGS.saturating_sub(readings.len());
+    let free_slots = MAX_READINGS.saturating_sub(readings.len());
     readings.extend(
         systems
             .into_iter()
-            .take(room)
+            .take(free_slots)
             .map(|system| (key(system), now)),
     );
     Ok(())

@@ -36,13 +36,13 @@ fn frame(message: &TracedMessage) -> Option<Vec<u8>> {
     let to: SocketAddr = message.destination.parse().ok()?;
     let ethernet = PacketBuilder::ethernet2([0; 6], [0; 6]);
     let mut frame = Vec::new();
-    let wide = |address| match address {
-        IpAddr::V4(narrow) => narrow.to_ipv6_mapped().octets(),
-        IpAddr::V6(wide) => wide.octets(),
+    let ipv6_octets = |address| match address {
+        IpAddr::V4(v4) => v4.to_ipv6_mapped().octets(),
+        IpAddr::V6(ipv6_octets) => ipv6_octets.octets(),
     };
     let packet = match (from.ip(), to.ip()) {
         (IpAddr::V4(from), IpAddr::V4(to)) => ethernet.ipv4(from.octets(), to.octets(), HOP_LIMIT),
-        (from, to) => ethernet.ipv6(wide(from), wide(to), HOP_LIMIT),
+        (from, to) => ethernet.ipv6(ipv6_octets(from), ipv6_octets(to), HOP_LIMIT),
     };
     packet
         .udp(from.port(), to.port())

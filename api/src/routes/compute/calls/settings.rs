@@ -20,7 +20,7 @@ fn shown(call: &Call) -> Result<CallSettings, ApiError> {
     let customer = Some(call.path_value("partition"))
         .filter(|typed| !typed.is_empty())
         .map(plain_name);
-    let most = match &customer {
+    let limits = match &customer {
         None => CallRetention::LONGEST,
         Some(name) if views.accounts.has_customer(name) && rights.reaches(name) => {
             views.compute.call_retention(None)
@@ -36,8 +36,8 @@ fn shown(call: &Call) -> Result<CallSettings, ApiError> {
         customer,
         message_days,
         summary_days,
-        max_message_days: most.message_days,
-        max_summary_days: most.summary_days,
+        max_message_days: limits.message_days,
+        max_summary_days: limits.summary_days,
     })
 }
 

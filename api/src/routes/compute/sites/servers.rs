@@ -56,11 +56,11 @@ fn choose(
             "name the servers, or choose all of them",
         ));
     }
-    let find = |typed: &String| {
+    let find = |name_or_id: &String| {
         let found = known
             .iter()
-            .rfind(|(name, id)| name == typed || ServerId::parse(typed) == Some(*id));
-        let explain = |reason: &str| format!("{} {reason}", quoted(typed));
+            .rfind(|(name, id)| name == name_or_id || ServerId::parse(name_or_id) == Some(*id));
+        let explain = |reason: &str| format!("{} {reason}", quoted(name_or_id));
         let missing = || Refused::conflict("not_at_site", reason.clone().map_text(explain));
         found.cloned().ok_or_else(missing)
     };
@@ -116,31 +116,31 @@ async fn start_for_each(
     chosen: &SelectedServers,
     next: impl Fn(&Compute, ServerId) -> Result<ServerAction, ApiError>,
 ) -> Result<SiteTasksStarted, ApiError> {
-    let mut each = TaskPerServer::begin(Arc::clone(&app), write).await;
+    let mut tasks = TaskPerServer::begin(Arc::clone(&app), write).await;
     for (name, id) in &chosen.servers {
         let next = next(&app.ports.reads.views().compute, *id);
         if chosen.is_single {
-            each.start(*id, name, next?).await?;
+            tasks.start(*id, name, next?).await?;
         } else {
-            each.start_or_skip(*id, name, next).await?;
+            tasks.start_or_skip(*id, name, next).await?;
         }
     }
     Ok(SiteTasksStarted {
-        started: each.finish(),
+        started: tasks.finish(),
         ..SiteTasksStarted::default()
     })
 }
 
-/// Follows the server's open task that `does_it` selects, or else submits the command.
+/// Follows the server's open task that `is_same_work` selects, or else submits the command.
 fn follow_or(
     compute: &Compute,
     id: ServerId,
-    does_it: fn(&Task) -> bool,
+    is_same_work: fn(&Task) -> bool,
     command: RemoteCommand,
 ) -> ServerAction {
     let open = compute
         .open_tasks()
-        .find(|task| task.server() == Some(id) && does_it(task));
+        .find(|task| task.server() == Some(id) && is_same_work(task));
     open.map_or_else(
         || ServerAction::Submit(Box::new(ComputeCommand::Remote(command))),
         |task| ServerAction::Follow(task.id),
@@ -267,13 +267,13 @@ async fn allow_as_source_does(
     let new: Vec<IpNet> = {
         let now = app.ports.reads.now();
         let views = app.ports.reads.views();
-        let theirs = views
+        let source_allowlist = views
             .compute
             .site(site)
             .into_iter()
             .flat_map(|state| &state.allowlist)
             .copied();
-        theirs
+        source_allowlist
             .filter(|network| {
                 views
                     .denylist
@@ -288,10 +288,10 @@ async fn allow_as_source_does(
         expiry: Expiry::After(ALLOWED_SECONDS),
         note: note.clone(),
     };
-    let mut waiting = Vec::from_iter(new.chunks(MAX_BATCH));
+    let mut pending_batches = Vec::from_iter(new.chunks(MAX_BATCH));
     let mut allowed = 0;
     let mut problem = None;
-    while let Some(networks) = waiting.pop() {
+    while let Some(networks) = pending_batches.pop() {
         let items = networks.iter().map(item).collect();
         let part = write.part_named(format!("{networks:?}").as_bytes());
         match part
@@ -312,7 +312,7 @@ async fn allow_as_source_does(
                 return (allowed, Some(error.detail().to_owned()));
             }
             // One refused entry must not keep the others out.
-            Err(_) if networks.len() > 1 => waiting.extend(networks.chunks(1)),
+            Err(_) if networks.len() > 1 => pending_batches.extend(networks.chunks(1)),
             Err(error) => problem = Some(error.detail().to_owned()),
         }
     }
@@ -348,14 +348,14 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let chosen = {
         let compute = &app.ports.reads.views().compute;
-        let is_there = |id| {
+        let is_taken_over = |id| {
             compute
                 .taken_over_by(id)
                 .is_some_and(|away| away.site == site)
         };
         let known = compute
             .servers()
-            .filter(|server| is_there(server.id))
+            .filter(|server| is_taken_over(server.id))
             .map(|server| (server.profile.name.clone(), server.id));
         choose(
             &form,

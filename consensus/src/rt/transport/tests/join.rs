@@ -100,14 +100,14 @@ fn a_token_round_trips_and_damage_is_explained() {
         !format!("{token:?}").contains("AwMD"),
         "the secret is not shown"
     );
-    for (damaged, wanted) in [
+    for (damaged, expected) in [
         (text.replace("J1", "J2"), "J1.<authority>"),
         (text[..text.len() - 1].to_owned(), "secret"),
         (text.replacen("AQEB", "!!!!", 1), "authority"),
         (String::new(), "J1.<authority>"),
     ] {
         let error = JoinToken::parse(&damaged).unwrap_err().to_string();
-        assert!(error.contains(wanted), "{damaged}: {error}");
+        assert!(error.contains(expected), "{damaged}: {error}");
     }
 }
 
@@ -256,10 +256,10 @@ async fn a_host_without_a_join_service_refuses_all() {
 async fn a_recently_expired_certificate_can_only_be_renewed() {
     let Fixture { authority, one, .. } = &mut town();
     let address = one.transport.address();
-    let late = authority.expired_tls(2, 10 * DAY);
-    assert!(!reaches(&late, one).await);
+    let expired_tls = authority.expired_tls(2, 10 * DAY);
+    assert!(!reaches(&expired_tls, one).await);
     let key = HostKey::generate().unwrap();
-    let renewed = join::renew(&late, CLUSTER, host(2), address, &key)
+    let renewed = join::renew(&expired_tls, CLUSTER, host(2), address, &key)
         .await
         .unwrap();
     let Certified::Issued {
@@ -323,31 +323,31 @@ async fn reaches(tls: &PeerTls, one: &Node) -> bool {
 async fn both_authorities_are_trusted_while_one_replaces_the_other() {
     let old = Authority::new();
     let new = Authority::new();
-    let both = [old.ca_pem(), new.ca_pem()].concat();
+    let both_cas = [old.ca_pem(), new.ca_pem()].concat();
     let one = Node::start(
         1,
         [(2, nowhere())],
         PeerTls {
-            ca_pem: both.clone(),
+            ca_pem: both_cas.clone(),
             ..old.tls(1)
         },
     );
-    let with = |ca_pem: &[u8], tls: PeerTls| PeerTls {
+    let trusting = |ca_pem: &[u8], tls: PeerTls| PeerTls {
         ca_pem: ca_pem.to_vec(),
         ..tls
     };
-    assert!(reaches(&with(&both, old.tls(2)), &one).await);
-    assert!(reaches(&with(&both, new.tls(2)), &one).await);
+    assert!(reaches(&trusting(&both_cas, old.tls(2)), &one).await);
+    assert!(reaches(&trusting(&both_cas, new.tls(2)), &one).await);
     one.transport
         .sender()
-        .set_tls(&with(&new.ca_pem(), new.tls(1)))
+        .set_tls(&trusting(&new.ca_pem(), new.tls(1)))
         .unwrap();
-    assert!(!reaches(&with(&both, old.tls(2)), &one).await);
-    assert!(reaches(&with(&new.ca_pem(), new.tls(2)), &one).await);
+    assert!(!reaches(&trusting(&both_cas, old.tls(2)), &one).await);
+    assert!(reaches(&trusting(&new.ca_pem(), new.tls(2)), &one).await);
     let other = new.tls(5);
     assert!(
         one.transport.sender().set_tls(&other).is_err(),
         "a certificate of another host is not taken"
     );
-    assert!(reaches(&with(&new.ca_pem(), new.tls(2)), &one).await);
+    assert!(reaches(&trusting(&new.ca_pem(), new.tls(2)), &one).await);
 }

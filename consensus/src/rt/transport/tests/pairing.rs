@@ -26,9 +26,9 @@ impl PairingHandler for TestHandler {
         true
     }
 
-    fn serve(self: Arc<Self>, visitor: PairingClient, mut stream: RawStream) -> Serving {
+    fn serve(self: Arc<Self>, client: PairingClient, mut stream: RawStream) -> Serving {
         Box::pin(async move {
-            stream.write_all(&visitor.pin).await.unwrap();
+            stream.write_all(&client.pin).await.unwrap();
             stream.flush().await.unwrap();
             drop(stream.read_u8().await);
         })
@@ -72,24 +72,24 @@ fn site(key: &PairingKey) -> Node {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_side_of_a_pairing_proves_its_key() {
-    let [(of_site, _), (of_source, _)] = [new_key(), new_key()];
-    let node = site(&of_site);
-    let pin = of_site.pin().unwrap();
+    let [(site_key, _), (source_key, _)] = [new_key(), new_key()];
+    let node = site(&site_key);
+    let pin = site_key.pin().unwrap();
     let address = node.transport.address();
-    let mut stream = pairing::connect(address, PAIRING, &of_source, pin)
+    let mut stream = pairing::connect(address, PAIRING, &source_key, pin)
         .await
         .unwrap();
-    let mut seen = [0; 32];
-    stream.read_exact(&mut seen).await.unwrap();
-    assert_eq!(Some(seen), of_source.pin());
+    let mut echoed_pin = [0; 32];
+    stream.read_exact(&mut echoed_pin).await.unwrap();
+    assert_eq!(Some(echoed_pin), source_key.pin());
     assert!(
-        pairing::connect(address, PAIRING, &of_source, seen)
+        pairing::connect(address, PAIRING, &source_key, echoed_pin)
             .await
             .is_err(),
         "the site has another key"
     );
     assert!(
-        pairing::connect(address, PairingId::new([7; 16]), &of_source, pin)
+        pairing::connect(address, PairingId::new([7; 16]), &source_key, pin)
             .await
             .is_err()
     );
@@ -108,12 +108,12 @@ async fn each_side_of_a_pairing_proves_its_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_key_of_a_pairing_is_accepted_as_that_of_a_host() {
-    let (of_site, tls_of_site) = new_key();
+    let (site_key, tls_of_site) = new_key();
     for tls in [tls_of_site, new_key().1] {
         for name in [b"palisade-peer", JOIN_ALPN, RENEW_ALPN] {
             let mut config = (*careless_client(Some(&tls))).clone();
             config.alpn_protocols = vec![name.to_vec()];
-            refused_with(Arc::new(config), hello(2), site(&of_site)).await;
+            refused_with(Arc::new(config), hello(2), site(&site_key)).await;
         }
     }
 }

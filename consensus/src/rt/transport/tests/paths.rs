@@ -86,7 +86,7 @@ async fn talk(one: &mut Node, two: &mut Node) {
 async fn hosts_go_on_at_a_further_address_and_return_to_the_configured_one() {
     let authority = Authority::new();
     let (mut one, paths_of_one) = with_further(&authority, 1, 2, nowhere());
-    let (plug, is_up) = watch::channel(true);
+    let (proxy_switch, is_up) = watch::channel(true);
     let configured = cable(one.transport.address(), is_up).await;
     let (mut two, paths) = with_further(&authority, 2, 1, configured);
     talk(&mut one, &mut two).await;
@@ -96,14 +96,14 @@ async fn hosts_go_on_at_a_further_address_and_return_to_the_configured_one() {
         [own_address(&paths).await]
     );
 
-    plug.send_replace(false);
+    proxy_switch.send_replace(false);
     talk(&mut one, &mut two).await;
     assert_eq!(
         paths.route(host(1), configured),
         own_address(&paths_of_one).await
     );
 
-    plug.send_replace(true);
+    proxy_switch.send_replace(true);
     talk(&mut one, &mut two).await;
     assert_eq!(paths.route(host(1), configured), configured);
 }
@@ -153,7 +153,7 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
         (host(2), address("10.0.0.2:7100")),
         (host(3), address("10.0.0.3:7100")),
     ]);
-    let all = |ips: &str| -> Vec<SocketAddr> {
+    let addresses = |ips: &str| -> Vec<SocketAddr> {
         ips.split(' ')
             .map(|ip| SocketAddr::new(ip.parse().unwrap(), 7100))
             .collect()
@@ -161,9 +161,9 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
     let paths = Paths::default();
     paths.learn(
         host(2),
-        all("127.0.0.1 169.254.0.2 fe80::2 172.17.0.1 172.18.0.1 10.0.0.3 10.1.0.2 fd00::2"),
+        addresses("127.0.0.1 169.254.0.2 fe80::2 172.17.0.1 172.18.0.1 10.0.0.3 10.1.0.2 fd00::2"),
     );
-    paths.learn(host(3), all("172.18.0.1"));
+    paths.learn(host(3), addresses("172.18.0.1"));
     assert_eq!(
         paths.usable(host(2), &peers),
         [],
@@ -171,8 +171,8 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
     );
     paths
         .listening
-        .send_replace(all("10.1.0.1 172.17.0.1 fd00::1"));
-    assert_eq!(paths.usable(host(2), &peers), all("10.1.0.2 fd00::2"));
+        .send_replace(addresses("10.1.0.1 172.17.0.1 fd00::1"));
+    assert_eq!(paths.usable(host(2), &peers), addresses("10.1.0.2 fd00::2"));
     paths.learn(host(4), vec![nowhere(); 2 * MAX_FURTHER]);
     assert_eq!(paths.further()[&host(4)].len(), MAX_FURTHER);
     assert_eq!(paths.usable(host(4), &peers), [], "it is no member");

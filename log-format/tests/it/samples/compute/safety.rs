@@ -17,7 +17,7 @@ pub(super) fn sequences() -> Vec<Event> {
         trunks: Trunks::On,
         ancestor: ServerId::new([0xe5; 16]),
     };
-    let told = SourceState::ALL.map(|state| {
+    let source_states = SourceState::ALL.map(|state| {
         let settings = (state != SourceState::Deleted).then(|| settings.clone());
         let is_stopped_here = state == SourceState::Suspended;
         SourceServerSet {
@@ -109,7 +109,7 @@ pub(super) fn sequences() -> Vec<Event> {
         }
         .into(),
     ];
-    [&told[..], &others, &safety()].concat()
+    [&source_states[..], &others, &safety()].concat()
 }
 
 /// The defaults, a server's own settings for them, and routine copies.
@@ -386,7 +386,7 @@ pub(super) fn shared_pools() -> Vec<Event> {
         templates: Vec::new(),
         pools,
     });
-    let left = |remains| Leftover {
+    let leftover = |remains| Leftover {
         place: place(1),
         server: SERVER,
         remains,
@@ -420,15 +420,15 @@ pub(super) fn shared_pools() -> Vec<Event> {
         .into(),
         LeftoversNoted {
             task: Some(TASK),
-            leftovers: vec![left(LeftoverKind::Attachment(Epoch::new(2)))],
+            leftovers: vec![leftover(LeftoverKind::Attachment(Epoch::new(2)))],
         }
         .into(),
         LeftoverRemoved {
-            leftover: left(LeftoverKind::SecondVolume(Epoch::new(2))),
+            leftover: leftover(LeftoverKind::SecondVolume(Epoch::new(2))),
         }
         .into(),
         LeftoverRemoved {
-            leftover: left(LeftoverKind::Image(Epoch::new(2), Some(POINT))),
+            leftover: leftover(LeftoverKind::Image(Epoch::new(2), Some(POINT))),
         }
         .into(),
     ]

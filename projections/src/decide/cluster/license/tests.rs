@@ -29,7 +29,7 @@ fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
     let mut cluster = Cluster::licensed();
     let found = sample(2).authority;
     let trusted = sample(1).authority;
-    for (terms, signer, why) in [
+    for (terms, signer, refusal) in [
         (sample(1), 2, LicenseRefused::BadSignature),
         (
             sample(2),
@@ -53,13 +53,16 @@ fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
             LicenseRefused::Early(day(21)),
         ),
     ] {
-        assert_eq!(cluster.take(apply(&terms, signer)), Err(why.clone().into()));
+        assert_eq!(
+            cluster.take(apply(&terms, signer)),
+            Err(refusal.clone().into())
+        );
         assert_eq!(
             cluster.take(LicenseApplied {
                 forced: true,
                 ..apply(&terms, signer)
             }),
-            Err(why.into())
+            Err(refusal.into())
         );
     }
     let older = LicenseRefused::Older {

@@ -293,7 +293,7 @@ impl From<NewClone> for WireCommand {
             with_trunks,
         }: NewClone,
     ) -> Self {
-        let new = WireClone {
+        let clone = WireClone {
             original,
             name,
             nic,
@@ -302,9 +302,9 @@ impl From<NewClone> for WireCommand {
             is_on,
         };
         if with_trunks {
-            Self::CloneWithTrunks(new)
+            Self::CloneWithTrunks(clone)
         } else {
-            Self::CloneWith(new)
+            Self::CloneWith(clone)
         }
     }
 }

@@ -82,12 +82,12 @@ impl Compute {
             self.open_tasks()
                 .filter(|task| task.site.as_ref() == Some(site)),
         );
-        let full = copies
+        let full_count = copies
             .iter()
             .filter(|task| self.transfer_kind_of(task) == Some(TransferKind::Full))
             .count();
         copies.len() < MAX_COPIES_PER_SITE
-            && (transfer_kind == TransferKind::Incremental || full < MAX_FULL_COPIES)
+            && (transfer_kind == TransferKind::Incremental || full_count < MAX_FULL_COPIES)
             && is_below_customer_limit(&copies, server)
     }
 }
@@ -99,6 +99,7 @@ impl Rules<'_> {
             .and_then(|run| self.compute.run(run))
             .map(|(plan, _)| plan);
         let half_cycle = plan.map_or(SLOW_AFTER, |plan| {
+            // Half of the cycle: 30 seconds for each of its minutes.
             Duration::from_secs(u64::from(plan.schedule.cycle_minutes) * 30)
         });
         SLOW_AFTER.min(half_cycle) <= copy.duration(self.now.log)
@@ -142,13 +143,13 @@ impl Rules<'_> {
             return is_below_customer_limit(&[], server);
         }
         let copies = Vec::from_iter(copies);
-        let most = if transfer_kind == TransferKind::Full {
+        let limit = if transfer_kind == TransferKind::Full {
             MAX_FULL_COPIES
         } else {
             MAX_COPIES_PER_HOST
         };
-        let slow = copies.iter().filter(|task| self.is_slow(task)).count();
-        copies.len() < most + slow.min(most) && is_below_customer_limit(&copies, server)
+        let slow_count = copies.iter().filter(|task| self.is_slow(task)).count();
+        copies.len() < limit + slow_count.min(limit) && is_below_customer_limit(&copies, server)
     }
 }
 

@@ -30,17 +30,17 @@ impl Compute {
 
     /// The defaults after `change`. Settings that it omits keep their current or pending value.
     pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
-        let first = || {
+        let initial_defaults = || {
             if self.awaits_defaults() {
                 Defaults::SAFE
             } else {
                 Defaults::default()
             }
         };
-        let before = self.defaults.clone().unwrap_or_else(first);
-        let minutes = |asked, before, usual| match asked {
+        let before = self.defaults.clone().unwrap_or_else(initial_defaults);
+        let minutes = |requested, before, safe_default| match requested {
             Some(ReplicationInterval::Minutes(minutes)) => Some(minutes),
-            Some(ReplicationInterval::Default) => usual,
+            Some(ReplicationInterval::Default) => safe_default,
             Some(ReplicationInterval::Off) => None,
             None => before,
         };
@@ -112,14 +112,14 @@ impl Compute {
 
     /// The name of a cluster-wide job that a server needs, and that does not exist yet.
     fn missing_schedule(&self) -> Option<&String> {
-        let mut wanted = self.servers().flat_map(|server| {
+        let mut needed_schedules = self.servers().flat_map(|server| {
             server
                 .safety
                 .copy_schedule()
                 .into_iter()
                 .chain(&server.safety.backups)
         });
-        wanted.find(|name| self.plan(name).is_none())
+        needed_schedules.find(|name| self.plan(name).is_none())
     }
 
     /// A cluster-wide backup job that no server needs, and that would prevent the removal of its
@@ -187,12 +187,12 @@ impl Rules<'_> {
     /// Adds a customer's job that follows the defaults. Only customers of earlier versions have
     /// one.
     pub(in crate::decide::compute) fn add_following_schedule(&self, schedule: Schedule) -> Decided {
-        let is_fit = matches!(schedule.selection, Selection::Customer(_))
+        let can_follow_defaults = matches!(schedule.selection, Selection::Customer(_))
             && matches!(
                 schedule.destination,
                 Destination::AnyHost(_) | Destination::Dataset(_)
             );
-        if !is_fit {
+        if !can_follow_defaults {
             return Err(Refused::invalid(
                 "name",
                 &schedule.name,
@@ -239,17 +239,17 @@ impl Rules<'_> {
         let is_backup = !plan.is_replication();
         let keeps_target = old.destination == new.destination
             || (!is_backup && matches!(new.destination, Destination::AnyHost(_)));
-        let stays = keeps_target
+        let still_follows = keeps_target
             && definition
                 .failover
                 .is_none_or(|policy| policy.mode == plan.failover.mode)
             && (old.cycle_minutes, &old.selection) == (new.cycle_minutes, &new.selection)
             && (is_backup
                 || (old.start_minute, old.limit_mbps) == (new.start_minute, new.limit_mbps));
-        if !stays {
+        if !still_follows {
             plan.refuse_if_of_cluster()?;
         }
-        Ok((!stays).then(|| {
+        Ok((!still_follows).then(|| {
             DefaultsFollowed {
                 schedule: new.name.clone(),
                 is_following: false,
@@ -259,7 +259,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn advance_defaults(&self) -> Option<Vec<Event>> {
-        let removed = |plan: &ScheduleState| {
+        let removal_events = |plan: &ScheduleState| {
             vec![
                 ScheduleRemoved {
                     schedule: plan.schedule.name.clone(),
@@ -271,7 +271,7 @@ impl Rules<'_> {
             .compute
             .missing_schedule()
             .and_then(|name| self.define_schedule_of_cluster(name)))
-        .or_else(|| self.compute.needless_schedule().map(removed))
+        .or_else(|| self.compute.needless_schedule().map(removal_events))
         .or_else(|| self.remove_retired_points())
     }
 
@@ -284,14 +284,17 @@ impl Rules<'_> {
                 Calendar::UTC,
             )
         } else {
-            let usual = || {
+            let default_dataset = || {
                 self.compute
                     .defaults()?
                     .backup
                     .dataset()
                     .map(String::as_str)
             };
-            let dataset = name.strip_prefix(BACKUPS_IN).or_else(usual)?.to_owned();
+            let dataset = name
+                .strip_prefix(BACKUPS_IN)
+                .or_else(default_dataset)?
+                .to_owned();
             (
                 Destination::Dataset(dataset),
                 1_440,

@@ -61,19 +61,18 @@ impl Compute {
         if former.is_none() && !self.removed.contains(target) {
             return (*target != server_host).then_some(*target);
         }
-        let takes = |host: &HostId| {
+        let can_take_copy = |host: &HostId| {
             *host != server_host && self.can_receive_copy(*host, server) && !self.is_draining(*host)
         };
         // A host that has the server's copies remains the target while it restarts or is drained.
-        let last = plan
-            .copied_to
-            .get(&server.id)
-            .filter(|last| **last != server_host && !self.removed.contains(last));
-        let other = || self.hosts.keys().copied().find(takes);
+        let last_target = plan.copied_to.get(&server.id).filter(|last_target| {
+            **last_target != server_host && !self.removed.contains(last_target)
+        });
+        let any_other_host = || self.hosts.keys().copied().find(can_take_copy);
         former
-            .filter(takes)
-            .or(last.copied())
-            .or_else(other)
+            .filter(can_take_copy)
+            .or(last_target.copied())
+            .or_else(any_other_host)
             .or((*target != server_host).then_some(*target))
     }
 
@@ -107,9 +106,9 @@ impl Compute {
                 && self.copies(plan, server)
                 && self.is_settled(server);
         }
-        let last = plan.copied_to.get(&server.id);
-        let is_new = |host| last != Some(&host) && self.can_receive_copy(host, server);
-        (server.former_place.is_some() || last.is_some())
+        let last_target = plan.copied_to.get(&server.id);
+        let is_new = |host| last_target != Some(&host) && self.can_receive_copy(host, server);
+        (server.former_place.is_some() || last_target.is_some())
             && server.history.had_replica
             && plan.selects(server)
             && self.copy_host(plan, server).is_some_and(is_new)
@@ -128,10 +127,10 @@ impl Compute {
     /// replication that enables failover comes first.
     fn awaits_first_backup(&self, plan: &ScheduleState, server: &Server) -> bool {
         let purpose = || plan.purpose();
-        let comes_first = |first: &ScheduleState| {
-            first.schedule.is_enabled
-                && (self.awaits_copy_to_new_host(first, server)
-                    || self.is_pending_in(first, server.id))
+        let comes_first = |replication: &ScheduleState| {
+            replication.schedule.is_enabled
+                && (self.awaits_copy_to_new_host(replication, server)
+                    || self.is_pending_in(replication, server.id))
         };
         plan.follows_defaults
             && !plan.is_replication()
@@ -203,22 +202,31 @@ impl Rules<'_> {
                         .is_some_and(|twin| twin.purpose != *purpose)
                 })
         };
-        let is_stand_in = |point: &RecoveryPoint| {
+        let is_on_substitute_host = |point: &RecoveryPoint| {
             point.purpose == *purpose
                 && ![to.host, *target].contains(&point.place.host)
                 && !is_shared(point)
         };
         let is_needless = |point: &&RecoveryPoint| match &point.purpose {
-            SnapshotPurpose::Base(of) if point.place == *to => *of == server.place,
-            SnapshotPurpose::Base(of) => {
-                let mut there = points.iter().filter(|other| other.place == *of).peekable();
-                let has_twin = there
-                    .clone()
-                    .any(|other| other.id == point.id && is_stand_in(other));
-                point.place == server.place
-                    && (has_twin || (there.peek().is_some() && there.all(is_stand_in)))
+            SnapshotPurpose::Base(base_target) if point.place == *to => {
+                *base_target == server.place
             }
-            SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_task(point),
+            SnapshotPurpose::Base(base_target) => {
+                let mut points_at_target = points
+                    .iter()
+                    .filter(|other| other.place == *base_target)
+                    .peekable();
+                let has_twin = points_at_target
+                    .clone()
+                    .any(|other| other.id == point.id && is_on_substitute_host(other));
+                point.place == server.place
+                    && (has_twin
+                        || (points_at_target.peek().is_some()
+                            && points_at_target.all(is_on_substitute_host)))
+            }
+            SnapshotPurpose::Replica(_) => {
+                is_on_substitute_host(point) && !self.is_used_by_open_task(point)
+            }
             SnapshotPurpose::Backup(_)
             | SnapshotPurpose::Diverged
             | SnapshotPurpose::Deleted

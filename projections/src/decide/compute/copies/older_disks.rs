@@ -41,14 +41,17 @@ impl Compute {
                 && !self.is_outdated(point)
                 && lost
                     .iter()
-                    .any(|twin| twin.id == point.id && twin.place == *own_pool)
+                    .any(|lost_point| lost_point.id == point.id && lost_point.place == *own_pool)
         };
         let copy = in_pools()
             .filter(is_copy)
             .max_by_key(|point| order(point))?;
         // A pool that still has a later snapshot has not gone back that far.
-        let mut left = in_pools().filter(|point| point.place == *own_pool && !lost.contains(point));
-        left.all(|point| order(point) < order(copy)).then_some(copy)
+        let mut remaining_points =
+            in_pools().filter(|point| point.place == *own_pool && !lost.contains(point));
+        remaining_points
+            .all(|point| order(point) < order(copy))
+            .then_some(copy)
     }
 }
 

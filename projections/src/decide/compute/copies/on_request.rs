@@ -95,7 +95,7 @@ impl Rules<'_> {
             .plans()
             .filter(|plan| plan.is_replication() != is_backup && self.compute.copies(plan, server));
         let plans = Vec::from_iter(plans);
-        let why = match (is_backup, server.safety.copies.is_some()) {
+        let reason = match (is_backup, server.safety.copies.is_some()) {
             _ if !plans.is_empty() => return Ok(plans),
             (true, _) => format!(
                 "no job backs {name} up; run `palisade server set {name} --backup DATASET --exclude-from-backup never`"
@@ -107,7 +107,7 @@ impl Rules<'_> {
                 format!("no job copies {name}; run `palisade server set {name} --copy-every 5m`")
             }
         };
-        Err(Refused::conflict("no_job", why))
+        Err(Refused::conflict("no_job", reason))
     }
 
     /// Begins the runs that copy the servers which the reporting host has stopped for its shutdown.

@@ -16,12 +16,12 @@ impl Compute {
 
     /// Applies a completed task that has made a volume from a snapshot.
     pub(in crate::decide::compute) fn note_use_of_point(&mut self, task: &Task) {
-        let (Some(server), Some(used)) = (task.server(), task.source_point()) else {
+        let (Some(server), Some(used_point)) = (task.server(), task.source_point()) else {
             return;
         };
         let is_newer_than_disk = self
             .facts
-            .get(&used)
+            .get(&used_point)
             .is_some_and(|facts| facts.is_newer_than_disk);
         if is_newer_than_disk
             || matches!(
@@ -29,22 +29,22 @@ impl Compute {
                 TaskKind::Restore { .. } | TaskKind::Rollback { .. }
             )
         {
-            self.note_seen(used);
+            self.note_seen(used_point);
         }
         if !task.has_own_epoch() {
             return;
         }
         // Recovery points older than the one that a takeover used remain valid earlier states of
         // the server.
-        let last_good = if task.changes_host() {
-            self.facts.get(&used).map(|facts| facts.order)
+        let last_valid_order = if task.changes_host() {
+            self.facts.get(&used_point).map(|facts| facts.order)
         } else {
             None
         };
         for point in self.points.get(&server).into_iter().flatten() {
             self.facts.entry(point.id).and_modify(|facts| {
-                facts.is_outdated =
-                    point.id != used && (facts.is_outdated || last_good < Some(facts.order));
+                facts.is_outdated = point.id != used_point
+                    && (facts.is_outdated || last_valid_order < Some(facts.order));
             });
         }
         let Some(server) = self.servers.get(&server) else {

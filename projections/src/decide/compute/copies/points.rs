@@ -68,11 +68,11 @@ impl Compute {
 
     /// The server from which a snapshot was taken, under the last name that the server had.
     pub fn subject_of(&self, point: &RecoveryPoint) -> Subject {
-        let deleted = || {
+        let subject_of_deleted = || {
             let name = self
                 .deleted
                 .get(&point.server)
-                .map_or(&point.profile.name, |gone| &gone.name)
+                .map_or(&point.profile.name, |deleted_server| &deleted_server.name)
                 .clone();
             Subject {
                 id: point.server,
@@ -81,7 +81,7 @@ impl Compute {
             }
         };
         self.server(point.server)
-            .map_or_else(deleted, |server| server.subject())
+            .map_or_else(subject_of_deleted, |server| server.subject())
     }
 
     /// The snapshots whose size this host has yet to measure.
@@ -100,11 +100,11 @@ impl Compute {
             | SnapshotPurpose::Labelled(_)
             | SnapshotPurpose::Deleted => true,
         };
-        let wanted = self
+        let candidates = self
             .points_in_pools()
             .filter(move |point| point.place.host == host)
             .filter(is_wanted);
-        wanted.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
+        candidates.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
     }
 
     /// The task that created a snapshot. Both have the same id.
@@ -116,19 +116,19 @@ impl Compute {
         let point = &self.with_reachability(point);
         self.usage
             .note_server(&point.profile.customer, point.server, at);
-        let asked = self
+        let snapshot_output = self
             .task_that_created(point.id)
             .and_then(|task| task.output_of(Step::Snapshot));
         let order = self.revision();
-        let answered_sip = asked.is_some_and(Output::has_answered);
-        let was_reached = asked == Some(&Output::Reached);
+        let answered_sip = snapshot_output.is_some_and(Output::has_answered);
+        let was_reached = snapshot_output == Some(&Output::Reached);
         let is_unseen = point.purpose == SnapshotPurpose::Diverged
             || self
                 .task_that_created(point.id)
                 .is_some_and(Task::is_failback);
         let is_outdated = matches!(point.purpose, SnapshotPurpose::Replica(_))
             && self.taken_over_by(point.server).is_some();
-        let is_at_work = |task: &Task| {
+        let is_running_or_just_ended = |task: &Task| {
             task.end
                 .as_ref()
                 .is_none_or(|(ended_at, _)| *ended_at == at)
@@ -136,7 +136,9 @@ impl Compute {
         let is_found = matches!(
             point.purpose,
             SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)
-        ) && !self.task_that_created(point.id).is_some_and(is_at_work);
+        ) && !self
+            .task_that_created(point.id)
+            .is_some_and(is_running_or_just_ended);
         // An expired backup that its repository has kept returns to its old position in the list.
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later = |recovery_point: &RecoveryPoint| {
@@ -144,15 +146,15 @@ impl Compute {
                 && recovery_point.purpose == point.purpose
                 && point.taken_at < recovery_point.taken_at
         };
-        let later = self
+        let next_newer = self
             .points_of(point.server)
             .iter()
             .enumerate()
             .find(|(_, recovery_point)| is_later(recovery_point));
-        let order = later
+        let order = next_newer
             .and_then(|(_, recovery_point)| self.facts(recovery_point))
             .map_or(order, |facts| facts.order);
-        let position = later.map(|(position, _)| position);
+        let position = next_newer.map(|(position, _)| position);
         let is_before_update = self
             .task_that_created(point.id)
             .is_some_and(|task| matches!(task.work, TaskKind::Update { .. }));
@@ -169,11 +171,11 @@ impl Compute {
         let is_newer_than_disk = point.purpose == SnapshotPurpose::Diverged
             && self
                 .point(point.server, point.id, &point.place)
-                .is_some_and(|known| known.purpose != point.purpose);
+                .is_some_and(|listed_point| listed_point.purpose != point.purpose);
         let is_bypassed = self.has(Feature::NewerDataWins)
-            && self
-                .points_from_site(point.server)
-                .any(|known| known.id == point.id && known.purpose == point.purpose);
+            && self.points_from_site(point.server).any(|listed_point| {
+                listed_point.id == point.id && listed_point.purpose == point.purpose
+            });
         let facts = self.facts.entry(point.id).or_insert(facts);
         facts.bypassed_at = facts.bypassed_at.or(is_bypassed.then_some(at));
         facts.is_newer_than_disk |= is_newer_than_disk;
@@ -224,22 +226,22 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_restore_test(
         &mut self,
-        checked: &RecoveryPointTested,
+        tested: &RecoveryPointTested,
         at: Timestamp,
     ) {
-        let Some(facts) = self.facts.get_mut(&checked.point) else {
+        let Some(facts) = self.facts.get_mut(&tested.point) else {
             return;
         };
         let is_first = facts
             .restore_test
             .replace(RestoreTestResult {
                 at,
-                problem: checked.problem.clone(),
+                problem: tested.problem.clone(),
             })
             .is_none();
-        let run = self.task_that_created(checked.point).and_then(Task::run);
+        let run = self.task_that_created(tested.point).and_then(Task::run);
         if is_first
-            && checked.problem.is_some()
+            && tested.problem.is_some()
             && let Some((_, run)) = run.and_then(|run| self.run_mut(run))
         {
             run.tally.failed_restore_tests += 1;
@@ -255,18 +257,18 @@ impl Compute {
         let Some(points) = self.points.get_mut(&server) else {
             return;
         };
-        let gone: Vec<RecoveryPoint> = points.extract_if(.., |point| is_gone(point)).collect();
-        for last in gone
+        let removed: Vec<RecoveryPoint> = points.extract_if(.., |point| is_gone(point)).collect();
+        for last_copy in removed
             .iter()
-            .filter(|gone| points.iter().all(|copy| copy.id != gone.id))
+            .filter(|removed| points.iter().all(|copy| copy.id != removed.id))
         {
-            self.facts.remove(&last.id);
+            self.facts.remove(&last_copy.id);
         }
         if let Some(server) = self.servers.get_mut(&server) {
-            let is_in = |point: &RecoveryPoint, dataset: &String| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset);
+            let is_in_dataset = |point: &RecoveryPoint, dataset: &String| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset);
             server
                 .backup_tests
-                .retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
+                .retain(|dataset, _| points.iter().any(|point| is_in_dataset(point, dataset)));
         }
         if points.is_empty() {
             self.points.remove(&server);
@@ -288,11 +290,11 @@ impl Rules<'_> {
             host: self.command.origin.host,
             pool: pool.to_owned(),
         };
-        let is_there = |point: &&RecoveryPoint| {
+        let is_in_pool = |point: &&RecoveryPoint| {
             point.place == place && self.compute.repository_of(point).is_none()
         };
-        let there = self.compute.points_of(server).iter().filter(is_there);
-        let lost: Vec<&RecoveryPoint> = there
+        let points_in_pool = self.compute.points_of(server).iter().filter(is_in_pool);
+        let lost: Vec<&RecoveryPoint> = points_in_pool
             .filter(|point| ids.contains(&point.id))
             .take(MAX_LOST_POINTS_PER_ENTRY)
             .collect();
@@ -315,8 +317,8 @@ impl Rules<'_> {
         events.extend(self.keep_newer_copy(server, &lost));
         // End at most one task: each ending is computed from the state before this log entry, so
         // several could conflict.
-        let wanted = |task: &Task| {
-            let is_there = if let TaskKind::Rollback { from, .. } = &task.work {
+        let lost_point_needed_by = |task: &Task| {
+            let is_in_pool = if let TaskKind::Rollback { from, .. } = &task.work {
                 *from == place && !task.is_replacing_volume()
             } else {
                 task.work.target().unwrap_or(&task.at) == &place
@@ -324,12 +326,12 @@ impl Rules<'_> {
             };
             lost.iter()
                 .copied()
-                .find(|point| is_there && task.source_point() == Some(point.id))
+                .find(|point| is_in_pool && task.source_point() == Some(point.id))
         };
         if let Some((task, point)) = self
             .compute
             .open_tasks()
-            .find_map(|task| Some((task, wanted(task)?)))
+            .find_map(|task| Some((task, lost_point_needed_by(task)?)))
         {
             events.extend(self.end(
                 task,
@@ -341,11 +343,11 @@ impl Rules<'_> {
 
     /// The error for a lost snapshot. It names the newest remaining one.
     fn lost_point_problem(&self, point: &RecoveryPoint, lost: &[RecoveryPointId]) -> Problem {
-        let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
+        let newest_left = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),
-            |next| {
-                let id = next.id.to_string();
-                let at = Calendar::UTC.describe(next.taken_at);
+            |newest_left| {
+                let id = newest_left.id.to_string();
+                let at = Calendar::UTC.describe(newest_left.taken_at);
                 format!("the newest one left is {id:.8} of {at}: repeat the command, and choose it with --point or by its id")
             },
         );
@@ -354,7 +356,7 @@ impl Rules<'_> {
         let id = point.id.to_string();
         Problem::new(
             ProblemCode::Missing,
-            format!("host {host} has lost the point {id:.8} of {name}; {next}"),
+            format!("host {host} has lost the point {id:.8} of {name}; {newest_left}"),
         )
     }
 
@@ -364,11 +366,11 @@ impl Rules<'_> {
         id: RecoveryPointId,
         bytes: u64,
     ) -> Option<Vec<Event>> {
-        let is_held =
+        let is_on_reporter =
             |point: &&RecoveryPoint| point.id == id && point.place.host == self.command.origin.host;
         let facts = self
             .compute
-            .facts(self.compute.points_of(server).iter().find(is_held)?)?;
+            .facts(self.compute.points_of(server).iter().find(is_on_reporter)?)?;
         facts
             .bytes
             .is_none()

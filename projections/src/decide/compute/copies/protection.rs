@@ -58,15 +58,16 @@ impl Compute {
                 .find(|plan| suits(plan))
                 .map(|plan| plan.schedule.name.as_str())
         };
-        let replicating = schedule(&|plan| plan.is_replication() && self.copies(plan, server));
-        let backing_up = schedule(&|plan| !plan.is_replication() && plan.selects(server));
-        let had = server.history;
+        let replication_schedule =
+            schedule(&|plan| plan.is_replication() && self.copies(plan, server));
+        let backup_schedule = schedule(&|plan| !plan.is_replication() && plan.selects(server));
+        let history = server.history;
         let is_excluded = server.profile.exclusion == BackupExclusion::Always;
         let has_backup = self
             .points_of(server.id)
             .iter()
             .any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
-        let replication = match replicating {
+        let replication_gap = match replication_schedule {
             Some(schedule) => {
                 let is_sent =
                     |point: &RecoveryPoint| matches!(point.purpose, SnapshotPurpose::SentToSite(_));
@@ -86,32 +87,35 @@ impl Compute {
             })
             .map(ProtectionGap::OnTarget),
         };
-        let backups = match backing_up {
+        let backup_gap = match backup_schedule {
             Some(schedule) => {
-                (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(schedule))
+                (history.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(schedule))
             }
-            None => {
-                (had.had_schedule && replicating.is_none()).then_some(ProtectionGap::NoSchedule)
-            }
+            None => (history.had_schedule && replication_schedule.is_none())
+                .then_some(ProtectionGap::NoSchedule),
         };
-        let replication = if had.had_replica { replication } else { None };
-        let backups = if is_excluded { None } else { backups };
-        let lost = replication.or(backups);
-        lost.or_else(|| self.failed_restore_test(server))
+        let replication_gap = if history.had_replica {
+            replication_gap
+        } else {
+            None
+        };
+        let backup_gap = if is_excluded { None } else { backup_gap };
+        let gap = replication_gap.or(backup_gap);
+        gap.or_else(|| self.failed_restore_test(server))
             .or_else(|| self.missing_bridge(server))
     }
 
     fn missing_bridge<'a>(&'a self, server: &'a Server) -> Option<ProtectionGap<'a>> {
-        let newest = self.replicas(server).next_back()?.place.host;
+        let newest_host = self.replicas(server).next_back()?.place.host;
         let lacked_by = |host| {
             self.networks_of(&server.profile)
                 .find(|network| self.bridge_trouble(network, host).is_some())
         };
-        let network = lacked_by(newest)?;
+        let network = lacked_by(newest_host)?;
         let is_lacking = self
             .replicas(server)
             .all(|point| lacked_by(point.place.host).is_some());
-        is_lacking.then_some(ProtectionGap::NoBridge(newest, &network.bridge))
+        is_lacking.then_some(ProtectionGap::NoBridge(newest_host, &network.bridge))
     }
 
     /// The newest restore test of a server's copies, if it has failed.
@@ -145,8 +149,9 @@ impl Compute {
     /// Whether a snapshot belongs to this server: it was taken from it, or from the deleted server
     /// of the same name from which it was restored.
     pub fn belongs_to(&self, point: &RecoveryPoint, server: &Server) -> bool {
-        let is_former_self = |gone: &Deleted| {
-            gone.name == server.profile.name && gone.history.original == server.history.original
+        let is_former_self = |deleted: &Deleted| {
+            deleted.name == server.profile.name
+                && deleted.history.original == server.history.original
         };
         point.server == server.id || self.deleted.get(&point.server).is_some_and(is_former_self)
     }
@@ -155,27 +160,27 @@ impl Compute {
     pub fn is_of_deleted_server_named(&self, point: &RecoveryPoint, name: &str) -> bool {
         self.deleted
             .get(&point.server)
-            .is_some_and(|gone| gone.name == name || point.profile.name == name)
+            .is_some_and(|deleted| deleted.name == name || point.profile.name == name)
     }
 
     pub(in crate::decide::compute) fn history_of(&self, id: ServerId) -> Option<History> {
         self.server(id)
             .map(|server| server.history)
-            .or(self.deleted.get(&id).map(|gone| gone.history))
+            .or(self.deleted.get(&id).map(|deleted| deleted.history))
     }
 
     fn schedules_listing(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
         self.plans().filter(
-            move |plan| matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id)),
+            move |plan| matches!(&plan.schedule.selection, Selection::Listed(listed) if listed.contains(&id)),
         )
     }
 
-    /// Whether a restored server can serve the phones of its original, `of`. A server restored
-    /// without its network serves only to inspect the data.
-    fn can_replace(&self, restored: &Server, of: ServerId) -> bool {
+    /// Whether a restored server can serve the phones of its `original`. A server restored without
+    /// its network serves only to inspect the data.
+    fn can_replace(&self, restored: &Server, original: ServerId) -> bool {
         !restored.profile.nics.is_empty()
             || self
-                .points_of(of)
+                .points_of(original)
                 .iter()
                 .all(|point| point.profile.nics.is_empty())
     }
@@ -187,20 +192,21 @@ impl Compute {
             .max_by_key(|server| server.created_at)
     }
 
-    /// Applies a completed restore: server `id` inherits the history of the original, `of`.
-    pub(in crate::decide::compute) fn inherit_history(&mut self, id: ServerId, of: ServerId) {
-        let (Some(server), Some(theirs)) = (self.server(id), self.history_of(of)) else {
+    /// Applies a completed restore: server `id` inherits the history of `original`.
+    pub(in crate::decide::compute) fn inherit_history(&mut self, id: ServerId, original: ServerId) {
+        let (Some(server), Some(original_history)) = (self.server(id), self.history_of(original))
+        else {
             return;
         };
         let mut history = History {
-            original: theirs.original,
+            original: original_history.original,
             ..server.history
         };
-        if self.can_replace(server, of) {
-            history.restored_from = Some(of);
-            if let Some(gone) = self.deleted.get_mut(&of) {
-                history.inherit_protection_from(theirs);
-                gone.schedules.clear();
+        if self.can_replace(server, original) {
+            history.restored_from = Some(original);
+            if let Some(deleted) = self.deleted.get_mut(&original) {
+                history.inherit_protection_from(original_history);
+                deleted.schedules.clear();
             }
         }
         self.servers
@@ -212,7 +218,7 @@ impl Compute {
     /// name.
     pub(super) fn remember_found(&mut self, point: &RecoveryPoint) {
         let history = History::new(point.server);
-        let new = || Deleted {
+        let new_record = || Deleted {
             name: String::new(),
             schedules: Vec::new(),
             history,
@@ -221,7 +227,7 @@ impl Compute {
         };
         self.deleted
             .entry(point.server)
-            .or_insert_with(new)
+            .or_insert_with(new_record)
             .name
             .clone_from(&point.profile.name);
     }
@@ -277,22 +283,22 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn add_restored_to_schedules(
         &self,
         restored: &Server,
-        of: ServerId,
+        original: ServerId,
     ) -> Vec<Event> {
-        if !self.compute.can_replace(restored, of) {
+        if !self.compute.can_replace(restored, original) {
             return Vec::new();
         }
         let names = self
             .compute
             .deleted
-            .get(&of)
+            .get(&original)
             .into_iter()
-            .flat_map(|gone| &gone.schedules);
+            .flat_map(|deleted| &deleted.schedules);
         let plans = names
             .filter_map(|name| self.compute.plan(name))
-            .chain(self.compute.schedules_awaiting(of));
+            .chain(self.compute.schedules_awaiting(original));
         plans
-            .flat_map(|plan| self.replace_in_schedule(plan, of, restored.id))
+            .flat_map(|plan| self.replace_in_schedule(plan, original, restored.id))
             .collect()
     }
 
@@ -303,7 +309,7 @@ impl Rules<'_> {
             .deleted
             .get(&id)
             .into_iter()
-            .flat_map(|gone| &gone.schedules);
+            .flat_map(|deleted| &deleted.schedules);
         let plans = names.filter_map(|name| self.compute.plan(name));
         plans
             .flat_map(|plan| self.replace_in_schedule(plan, id, id))

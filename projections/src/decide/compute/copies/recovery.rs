@@ -27,7 +27,7 @@ impl Compute {
         let is_absent = self.server(id).is_none();
         self.plans().filter(move |plan| {
             is_absent
-                && matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id))
+                && matches!(&plan.schedule.selection, Selection::Listed(listed) if listed.contains(&id))
         })
     }
 

@@ -99,12 +99,12 @@ impl Compute {
 
     /// Whether a task has to wait, since its repository is being tidied.
     pub fn awaits_repository(&self, task: &Task) -> bool {
-        let tidies = |other: &Task| {
+        let is_tidying_same_repository = |other: &Task| {
             other.id != task.id
                 && matches!(other.work, TaskKind::Tidy(_))
                 && other.repository == task.repository
         };
-        task.repository.is_some() && self.open_tasks().any(tidies)
+        task.repository.is_some() && self.open_tasks().any(is_tidying_same_repository)
     }
 
     /// Whether a task is tidying a repository for which a restore is waiting. A repository's first
@@ -113,26 +113,26 @@ impl Compute {
         let TaskKind::Tidy(name) = &task.work else {
             return false;
         };
-        let restores = |other: &Task| {
+        let is_restore_from_it = |other: &Task| {
             other.repository == task.repository
                 && other.source_point().is_some()
                 && !matches!(other.work, TaskKind::RestoreTest { .. })
         };
         self.repository(name)
             .is_some_and(|state| state.tidied_at.is_some())
-            && self.open_tasks().any(restores)
+            && self.open_tasks().any(is_restore_from_it)
     }
 
     /// Whether a task or a run uses the repository of a dataset now.
     pub fn is_repository_busy(&self, dataset: &str) -> bool {
-        let runs = |plan: &ScheduleState| {
+        let has_open_run = |plan: &ScheduleState| {
             plan.open_runs().any(|run| {
                 matches!(&run.settings.0, log_format::event::Destination::Dataset(name) if name == dataset)
             })
         };
         self.open_tasks()
             .any(|task| task.repository.as_deref() == Some(dataset))
-            || self.plans().any(runs)
+            || self.plans().any(has_open_run)
     }
 
     fn is_time_for_tidying(&self, state: &RepositoryState, now: Timestamp) -> bool {
@@ -269,8 +269,8 @@ impl Compute {
 
     /// Applies the start of a task, or its end, to the repository that it uses.
     pub(in crate::decide::compute) fn note_task_in_repository(&mut self, task: &Task) {
-        let knows_checks = self.has(Feature::RepositoryChecks);
-        let knows_nights = self.has(Feature::NightWork);
+        let has_repository_checks = self.has(Feature::RepositoryChecks);
+        let has_night_work = self.has(Feature::NightWork);
         let Some(state) = task
             .repository
             .as_ref()
@@ -289,7 +289,9 @@ impl Compute {
                     state.checks.times.since = task.started_at;
                 }
             }
-            (false, Some(TaskOutcome::Failed(problem))) if knows_checks && is_damage(problem) => {
+            (false, Some(TaskOutcome::Failed(problem)))
+                if has_repository_checks && is_damage(problem) =>
+            {
                 state.checks.suspect_all(problem)
             }
             (true, Some(TaskOutcome::Completed)) => {
@@ -306,13 +308,13 @@ impl Compute {
                     .retain(|_, expired_at| task.started_at < *expired_at);
             }
             (true, Some(TaskOutcome::Failed(problem))) => state.problem = Some(problem.clone()),
-            (true, Some(TaskOutcome::Cancelled(Actor::System))) if knows_nights => {
+            (true, Some(TaskOutcome::Cancelled(Actor::System))) if has_night_work => {
                 state.needs_tidying = true;
                 state.checks.postpone();
             }
             (false, Some(TaskOutcome::Completed)) if task.run().is_some() => {
                 state.needs_tidying = true;
-                let ended_at = if knows_nights {
+                let ended_at = if has_night_work {
                     task.end.as_ref().map(|(at, _)| *at)
                 } else {
                     None
@@ -466,7 +468,7 @@ impl Rules<'_> {
             .into_iter()
             .filter(is_new)
             .filter_map(|copy| self.checked_copy(copy).ok());
-        let kept = self
+        let events = self
             .checked_copies(usable.collect())?
             .into_iter()
             .flat_map(|copy| {
@@ -485,7 +487,7 @@ impl Rules<'_> {
                     .into_iter()
                     .chain(measured)
             });
-        Ok(kept.collect())
+        Ok(events.collect())
     }
 
     pub(in crate::decide::compute) fn record_missing_backups(
@@ -497,15 +499,18 @@ impl Rules<'_> {
         let is_lost = |point: &&RecoveryPoint| {
             self.compute
                 .repository_of(point)
-                .is_some_and(|candidate| candidate == name)
+                .is_some_and(|holder| holder == name)
                 && missing.contains(&point.id)
         };
         // The machine that prunes the repository may remove backups beyond the dataset's retention.
         let has_expired = |point: &&RecoveryPoint| {
-            let all = Vec::from_iter(self.compute.peers_of(point));
+            let backups = Vec::from_iter(self.compute.peers_of(point));
             // The machine that prunes knows nothing of restore tests.
-            let kept = || self.compute.indices_kept_by(dataset, &all, |_| None);
-            state.keeps_all() && kept().iter().all(|place| all.get(*place) != Some(point))
+            let kept_indices = || self.compute.indices_kept_by(dataset, &backups, |_| None);
+            state.keeps_all()
+                && kept_indices()
+                    .iter()
+                    .all(|index| backups.get(*index) != Some(point))
         };
         let (expired, lost): (Vec<_>, Vec<_>) = self
             .compute
@@ -516,7 +521,7 @@ impl Rules<'_> {
         let lost = lost.into_iter().map(|point| {
             let RecoveryPoint {
                 id,
-                place,
+                place: index,
                 purpose,
                 taken_at,
                 ..
@@ -524,7 +529,7 @@ impl Rules<'_> {
             RecoveryPointLost {
                 subject: self.compute.subject_of(point),
                 point: id,
-                place,
+                place: index,
                 purpose,
                 taken_at,
             }

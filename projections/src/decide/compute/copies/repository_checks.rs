@@ -53,8 +53,8 @@ impl RepositoryChecks {
         }
     }
 
-    fn conclude(&mut self, found: &Integrity, at: Timestamp) {
-        match (self.reading, found) {
+    fn conclude(&mut self, integrity: &Integrity, at: Timestamp) {
+        match (self.reading, integrity) {
             // A check that reads no data cannot show that a suspect share is intact.
             (None, _) if self.suspect.is_some() => return,
             (None, _) => {}
@@ -69,7 +69,7 @@ impl RepositoryChecks {
                 self.times.passed_at = Some(at);
             }
         }
-        self.integrity = Some(found.clone());
+        self.integrity = Some(integrity.clone());
     }
 }
 
@@ -78,11 +78,11 @@ impl Compute {
     pub fn maintenance_of(&self, state: &RepositoryState) -> RepositoryMaintenance {
         let share = state.checks.reading;
         // A new cluster needs the list of backups at once.
-        let is_wanted = state.tidied_at.is_some()
+        let needs_check = state.tidied_at.is_some()
             && (self.restore_test_cycle().is_some() || state.checks.damage().is_some());
         RepositoryMaintenance {
             keeps_all: state.keeps_all(),
-            is_checked: is_wanted || share.is_some(),
+            is_checked: needs_check || share.is_some(),
             share,
         }
     }
@@ -120,16 +120,16 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_repository_examined(
         &mut self,
-        found: &RepositoryExamined,
+        examined: &RepositoryExamined,
         at: Timestamp,
     ) {
-        self.change_repository(&found.dataset, |state| {
-            state.refuses_removal |= found.refuses_removal;
+        self.change_repository(&examined.dataset, |state| {
+            state.refuses_removal |= examined.refuses_removal;
             // The expired backups are still there, so the host's next report lists them again.
             if state.keeps_all() {
                 state.expired.clear();
             }
-            if let Some(integrity) = &found.integrity {
+            if let Some(integrity) = &examined.integrity {
                 state.checks.conclude(integrity, at);
             }
         });
@@ -172,9 +172,9 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn record_examination(
         &self,
-        found: RepositoryExamined,
+        examined: RepositoryExamined,
     ) -> Decided {
-        self.dataset_with_repository(&found.dataset)?;
-        Ok(vec![found.into()])
+        self.dataset_with_repository(&examined.dataset)?;
+        Ok(vec![examined.into()])
     }
 }

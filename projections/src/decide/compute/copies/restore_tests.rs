@@ -170,7 +170,7 @@ impl Rules<'_> {
     /// Queues one mail if these events show that snapshots were lost, or that a rollback has failed
     /// to replace a volume.
     pub(in crate::decide::compute) fn mail_about_losses(&self, events: &[Event]) -> Option<Event> {
-        let is_news = |event: &Event| {
+        let is_loss = |event: &Event| {
             let Event::Compute(event) = event else {
                 return false;
             };
@@ -187,7 +187,7 @@ impl Rules<'_> {
             }
             matches!(&**event, ComputeEvent::RecoveryPointLost(lost) if !matches!(lost.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
         };
-        let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
+        let ordinal = u16::try_from(events.iter().position(is_loss)?).ok()?;
         self.queue_mails(vec![Topic::Incident { ordinal }])
     }
 }

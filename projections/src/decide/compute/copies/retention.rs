@@ -27,7 +27,8 @@ fn indices_to_keep(
     retention: Retention,
     calendar: Calendar,
 ) -> BTreeSet<usize> {
-    let mut kept: BTreeSet<usize> = (0..usize::from(retention.newest()).min(times.len())).collect();
+    let mut kept_indices: BTreeSet<usize> =
+        (0..usize::from(retention.newest()).min(times.len())).collect();
     if retention.keeps_recent()
         && let Some(newest) = times.first()
     {
@@ -35,7 +36,7 @@ fn indices_to_keep(
             .iter()
             .enumerate()
             .filter(|(_, at)| newest.since(**at) < RECENT_TIME);
-        kept.extend(recent.map(|(place, _)| place));
+        kept_indices.extend(recent.map(|(index, _)| index));
     }
     let day = |at| calendar.day_of(at);
     let counts: [(u16, &dyn Fn(Timestamp) -> u32); 3] = [
@@ -44,19 +45,23 @@ fn indices_to_keep(
         (retention.monthly, &|at| day(at).month()),
     ];
     for (count, period) in counts {
-        let mut covered: BTreeSet<u32> = kept
+        let mut covered: BTreeSet<u32> = kept_indices
             .iter()
-            .filter_map(|place| times.get(*place))
+            .filter_map(|index| times.get(*index))
             .map(|at| period(*at))
             .collect();
-        let new = times
+        let first_of_each_period = times
             .iter()
             .enumerate()
             .filter(|(_, at)| covered.insert(period(**at)));
-        kept.extend(new.take(count.into()).map(|(place, _)| place));
+        kept_indices.extend(
+            first_of_each_period
+                .take(count.into())
+                .map(|(index, _)| index),
+        );
     }
-    kept.insert(0);
-    kept
+    kept_indices.insert(0);
+    kept_indices
 }
 
 /// The indices of the backups to keep for a server that was deleted `elapsed` ago. No new backups
@@ -83,8 +88,9 @@ fn indices_to_keep_of_deleted(
             .enumerate()
             .filter(move |(_, at)| newest.since(**at).saturating_add(elapsed) < limit)
     };
-    let mut kept: BTreeSet<usize> = (0..usize::from(retention.newest()).min(times.len())).collect();
-    kept.extend(younger_than(horizon).map(|(place, _)| place));
+    let mut kept_indices: BTreeSet<usize> =
+        (0..usize::from(retention.newest()).min(times.len())).collect();
+    kept_indices.extend(younger_than(horizon).map(|(index, _)| index));
     let day = |at| calendar.day_of(at);
     let spans: [(u32, &dyn Fn(Timestamp) -> u32); 3] = [
         (u32::from(retention.daily), &|at| day(at).0),
@@ -94,13 +100,14 @@ fn indices_to_keep_of_deleted(
     for (days, period) in spans {
         horizon = horizon.saturating_add(DAY.saturating_mul(days));
         let mut covered = BTreeSet::new();
-        let new = younger_than(horizon).filter(|(_, at)| days > 0 && covered.insert(period(**at)));
-        kept.extend(new.map(|(place, _)| place));
+        let first_of_each_period =
+            younger_than(horizon).filter(|(_, at)| days > 0 && covered.insert(period(**at)));
+        kept_indices.extend(first_of_each_period.map(|(index, _)| index));
     }
     if horizon.is_zero() {
-        kept.insert(0);
+        kept_indices.insert(0);
     }
-    kept
+    kept_indices
 }
 
 impl Compute {
@@ -136,7 +143,7 @@ impl Compute {
         let deleted = self
             .deleted
             .iter()
-            .filter_map(|(id, gone)| Some((*id, gone.deleted_at?)));
+            .filter_map(|(id, deleted_server)| Some((*id, deleted_server.deleted_at?)));
         deleted
             .filter(|(id, _)| self.kept_server(*id).is_none())
             .flat_map(move |(id, at)| {
@@ -157,15 +164,15 @@ impl Compute {
         !self.has_time_zone() && self.points().all(is_safe)
     }
 
-    /// The backups that a dataset keeps now, but would remove under the settings `wanted`.
-    pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&RecoveryPoint> {
-        let Some(current) = self.dataset(&wanted.name) else {
+    /// The backups that a dataset keeps now, but would remove under the settings of `new_dataset`.
+    pub fn backups_lost_with(&self, new_dataset: &Dataset, now: Timestamp) -> Vec<&RecoveryPoint> {
+        let Some(current) = self.dataset(&new_dataset.name) else {
             return Vec::new();
         };
         let mut lost = Vec::new();
         for server in BTreeSet::from_iter(self.points().map(|point| point.server)) {
             let lost_anyway = self.backups_not_kept(current, server, now);
-            let not_kept = self.backups_not_kept(wanted, server, now).into_iter();
+            let not_kept = self.backups_not_kept(new_dataset, server, now).into_iter();
             lost.extend(
                 not_kept.filter(|point| lost_anyway.iter().all(|other| other.id != point.id)),
             );
@@ -179,30 +186,34 @@ impl Compute {
         server: ServerId,
         now: Timestamp,
     ) -> Vec<&RecoveryPoint> {
-        if let Some(deleted_at) = self.deleted.get(&server).and_then(|gone| gone.deleted_at) {
+        if let Some(deleted_at) = self
+            .deleted
+            .get(&server)
+            .and_then(|deleted| deleted.deleted_at)
+        {
             return self.expired_backups_in(dataset, server, now.since(deleted_at));
         }
-        let may_go = |point: &&RecoveryPoint| {
+        let is_removable = |point: &&RecoveryPoint| {
             self.dataset_of(point)
                 .is_some_and(|holder| holder.name == dataset.name)
                 && !self.is_left_to_others(point)
         };
-        let all = Vec::from_iter(self.points_of(server).iter().rev().filter(may_go));
-        let kept = self.indices_kept_by(dataset, &all, |point| self.has_passed(point));
-        all_but(all, &kept)
+        let backups = Vec::from_iter(self.points_of(server).iter().rev().filter(is_removable));
+        let kept_indices = self.indices_kept_by(dataset, &backups, |point| self.has_passed(point));
+        all_but(backups, &kept_indices)
     }
 
     /// The indices of those of a server's backups (newest first) that a dataset keeps.
     pub(in crate::decide::compute) fn indices_kept_by(
         &self,
         dataset: &Dataset,
-        all: &[&RecoveryPoint],
+        backups: &[&RecoveryPoint],
         has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
     ) -> BTreeSet<usize> {
-        let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
-        let mut kept = indices_to_keep(&times, dataset.retention, self.calendar());
-        kept.extend(best_tested(all, has_passed));
-        kept
+        let times = Vec::from_iter(backups.iter().map(|point| point.taken_at));
+        let mut kept_indices = indices_to_keep(&times, dataset.retention, self.calendar());
+        kept_indices.extend(best_tested(backups, has_passed));
+        kept_indices
     }
 
     fn expired_backups_in(
@@ -217,31 +228,38 @@ impl Compute {
                 && !self.is_left_to_others(point)
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
         };
-        let all = Vec::from_iter(self.points_of(server).iter().rev().filter(may_expire));
-        let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
-        let mut kept =
+        let backups = Vec::from_iter(self.points_of(server).iter().rev().filter(may_expire));
+        let times = Vec::from_iter(backups.iter().map(|point| point.taken_at));
+        let mut kept_indices =
             indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
-        if !kept.is_empty() {
-            kept.extend(best_tested(&all, |point| self.has_passed(point)));
+        if !kept_indices.is_empty() {
+            kept_indices.extend(best_tested(&backups, |point| self.has_passed(point)));
         }
-        all_but(all, &kept)
+        all_but(backups, &kept_indices)
     }
 }
 
 /// The index of the newest backup that passed its check, or else of the newest unchecked one.
 fn best_tested(
-    all: &[&RecoveryPoint],
+    backups: &[&RecoveryPoint],
     has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
 ) -> Option<usize> {
-    let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
-    newest(Some(true)).or_else(|| newest(None))
+    let newest_with = |test_result| {
+        backups
+            .iter()
+            .position(|point| has_passed(point) == test_result)
+    };
+    newest_with(Some(true)).or_else(|| newest_with(None))
 }
 
-fn all_but<'a>(all: Vec<&'a RecoveryPoint>, kept: &BTreeSet<usize>) -> Vec<&'a RecoveryPoint> {
-    let others = all
+fn all_but<'a>(
+    backups: Vec<&'a RecoveryPoint>,
+    kept_indices: &BTreeSet<usize>,
+) -> Vec<&'a RecoveryPoint> {
+    let others = backups
         .into_iter()
         .enumerate()
-        .filter(|(place, _)| !kept.contains(place));
+        .filter(|(index, _)| !kept_indices.contains(index));
     others.map(|(_, point)| point).collect()
 }
 
@@ -280,7 +298,7 @@ mod tests {
     const BY_TIME: Retention = Retention::BY_TIME;
 
     fn only(times: &[Timestamp], kept: &BTreeSet<usize>) -> Vec<Timestamp> {
-        kept.iter().map(|place| times[*place]).collect()
+        kept.iter().map(|index| times[*index]).collect()
     }
 
     /// The backups that remain after a year of nightly backups.
@@ -312,11 +330,14 @@ mod tests {
         let by_hand =
             (0..6).map(|minutes| newest.before(DAY * 5 + Duration::from_secs(60) * minutes));
         let times = Vec::from_iter([newest].into_iter().chain(by_hand));
-        let both = Retention {
+        let recent_and_count = Retention {
             last: Retention::recent_and(FORMER_COUNT),
             ..BY_TIME
         };
-        assert_eq!(indices_to_keep(&times, both, Calendar::UTC).len(), 7);
+        assert_eq!(
+            indices_to_keep(&times, recent_and_count, Calendar::UTC).len(),
+            7
+        );
         assert_eq!(indices_to_keep(&times, BY_TIME, Calendar::UTC).len(), 2);
     }
 
@@ -374,7 +395,7 @@ mod tests {
         );
         let days: Vec<_> = kept
             .iter()
-            .map(|place| Calendar::UTC.day_of(times[*place]).to_string())
+            .map(|index| Calendar::UTC.day_of(times[*index]).to_string())
             .collect();
         let expected = [
             "03-18", "03-18", "03-17", "03-16", "03-15", "03-08", "02-28", "01-31",

@@ -33,9 +33,9 @@ pub(crate) const MAX_RESULTS: usize = 512;
 const MAX_NEW_TARGETS: usize = 4;
 
 /// Whether two times lie in different periods of `minutes` minutes.
-const fn differ(one: Timestamp, other: Timestamp, minutes: u16) -> bool {
+const fn differ(first: Timestamp, second: Timestamp, minutes: u16) -> bool {
     let period = minutes as u64 * 60_000_000_000;
-    one.nanos().div_euclid(period) != other.nanos().div_euclid(period)
+    first.nanos().div_euclid(period) != second.nanos().div_euclid(period)
 }
 
 impl Compute {
@@ -54,10 +54,10 @@ impl Compute {
         let plan = self
             .plan(&routine.schedule)
             .filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
-        let takes_it_away = |task: &Task| {
+        let moves_or_deletes_server = |task: &Task| {
             task.server() == Some(id) && (task.has_own_epoch() || task.work == TaskKind::Delete)
         };
-        let may_go_on = (server.epoch, &server.place) == (routine.epoch, &routine.from)
+        let is_valid = (server.epoch, &server.place) == (routine.epoch, &routine.from)
             && plan
                 .runs
                 .iter()
@@ -70,8 +70,8 @@ impl Compute {
             })
             && !self.has_outdated_volume(id)
             && !self.is_in_update(id)
-            && !self.open_tasks().any(takes_it_away);
-        may_go_on.then_some(routine)
+            && !self.open_tasks().any(moves_or_deletes_server);
+        is_valid.then_some(routine)
     }
 
     /// The servers that are due for a copy. A failed or skipped copy is retried after the usual
@@ -116,7 +116,7 @@ impl Compute {
             0
         };
         let loads = Loads::of(self);
-        let busy = BTreeSet::from_iter(
+        let busy_servers = BTreeSet::from_iter(
             self.open_tasks()
                 .filter_map(Task::server)
                 .chain(self.routines.open.keys().copied()),
@@ -127,25 +127,27 @@ impl Compute {
             .leftovers
             .keys()
             .filter(|leftover| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
-        let uncleared =
+        let hosts_with_old_volume =
             BTreeSet::from_iter(volumes.map(|leftover| (leftover.server, leftover.place.host)));
         let is_routine = |(plan, server): &&(&ScheduleState, &Server)| {
             let Some(base) = self.newest_replica(server, &plan.schedule.name) else {
                 return false;
             };
-            let is_sound = base.profile == server.profile
+            let has_usable_base = base.profile == server.profile
                 && !self.is_outdated(base)
-                && !busy.contains(&server.id)
-                && !uncleared.contains(&(server.id, base.place.host))
+                && !busy_servers.contains(&server.id)
+                && !hosts_with_old_volume.contains(&(server.id, base.place.host))
                 && self.point(server.id, base.id, &server.place).is_some()
                 && self.kept_target(plan, server) == Some(base.place.host);
-            let better = is_sound
+            let better_host = has_usable_base
                 .then(|| self.best_target(plan, server, &loads))
                 .flatten()
                 .filter(|host| *host != base.place.host);
-            let needs_all = better.is_some_and(|host| !self.needs_only_changes(server, host));
-            new_targets += usize::from(needs_all);
-            is_sound && (better.is_none() || (needs_all && new_targets > MAX_NEW_TARGETS))
+            let needs_full_copy =
+                better_host.is_some_and(|host| !self.needs_only_changes(server, host));
+            new_targets += usize::from(needs_full_copy);
+            has_usable_base
+                && (better_host.is_none() || (needs_full_copy && new_targets > MAX_NEW_TARGETS))
         };
         servers
             .iter()

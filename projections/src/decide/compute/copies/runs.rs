@@ -106,8 +106,8 @@ impl Compute {
     /// Whether the schedule's open runs already cover all its servers, so that a new run would be
     /// empty.
     fn is_still_running(&self, plan: &ScheduleState) -> bool {
-        let open = plan.open_runs().count();
-        open >= MAX_OPEN_RUNS || (open > 0 && self.servers_for_run(plan).next().is_none())
+        let open_runs = plan.open_runs().count();
+        open_runs >= MAX_OPEN_RUNS || (open_runs > 0 && self.servers_for_run(plan).next().is_none())
     }
 
     /// Whether a server has a move that may wait a long time for a moment without a call. Runs skip
@@ -130,10 +130,10 @@ impl ScheduleState {
 
     /// The schedule's run times after `time`, leaving out those before its first run.
     pub fn slots_after(&self, time: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
-        let left_out = self
+        let just_before_first = self
             .first_slot
             .map(|first| first.before(Duration::from_secs(1)));
-        Slots::of(&self.schedule).after(left_out.map_or(time, |until| until.max(time)))
+        Slots::of(&self.schedule).after(just_before_first.map_or(time, |until| until.max(time)))
     }
 
     /// Whether the schedule was advanced by a clock that ran ahead, so that it would skip slots
@@ -226,10 +226,10 @@ impl Rules<'_> {
         let now = self.now.clock;
         plan.next_slot()
             .filter(|slot| *slot <= now && !plan.runs_in_rounds())?;
-        let passed = plan
+        let passed_slots = plan
             .slots_after(plan.claimed_until.max(now.before(MISSED_SLOTS_WINDOW)))
             .take_while(|slot| *slot <= now);
-        let (missed, slot) = (0..).zip(passed).last()?;
+        let (missed, slot) = (0..).zip(passed_slots).last()?;
         let is_late = slots.cycle() * 3 / 4 <= now.since(slot);
         let skip = self
             .compute
@@ -252,7 +252,7 @@ impl Rules<'_> {
                 .filter(|server| skip.is_none() && plan.selects(server))
         };
         let purpose = purpose_of(plan, &plan.schedule.destination);
-        let newest = |server: &&Server| {
+        let newest_copy_at = |server: &&Server| {
             self.compute
                 .points_of(server.id)
                 .iter()
@@ -265,26 +265,28 @@ impl Rules<'_> {
         } else {
             Vec::new()
         };
-        servers.sort_by_cached_key(newest);
+        servers.sort_by_cached_key(newest_copy_at);
         let run = RunId::new(self.unique_bytes(b"run"));
         let schedule = plan.schedule.name.clone();
         let servers = servers.into_iter().map(|server| server.id).collect();
-        let once = selected().filter(|server| {
+        let excluded_once = selected().filter(|server| {
             !plan.is_replication() && server.profile.exclusion == BackupExclusion::Next
         });
-        let included = once.take(MAX_EXCLUSION_RESETS_PER_ENTRY).map(|server| {
-            let after = ServerSpec {
-                exclusion: BackupExclusion::Never,
-                ..server.profile.clone()
-            };
-            ServerChanged {
-                server: server.id,
-                after,
-                before: server.profile.clone(),
-                is_live: false,
-            }
-            .into()
-        });
+        let exclusion_resets = excluded_once
+            .take(MAX_EXCLUSION_RESETS_PER_ENTRY)
+            .map(|server| {
+                let after = ServerSpec {
+                    exclusion: BackupExclusion::Never,
+                    ..server.profile.clone()
+                };
+                ServerChanged {
+                    server: server.id,
+                    after,
+                    before: server.profile.clone(),
+                    is_live: false,
+                }
+                .into()
+            });
         [RunClaimed {
             run,
             schedule,
@@ -295,7 +297,7 @@ impl Rules<'_> {
         }
         .into()]
         .into_iter()
-        .chain(included)
+        .chain(exclusion_resets)
         .collect()
     }
 
@@ -339,14 +341,14 @@ impl Rules<'_> {
         } else {
             None
         };
-        let mut free = run
+        let mut free_servers = run
             .waiting
             .iter()
             .filter_map(|id| self.compute.server(*id))
             .filter(is_free)
             .filter(fits_limit);
         let loads = OnceCell::new();
-        let (server, (to, problem)) = free.find_map(|server| {
+        let (server, (to, problem)) = free_servers.find_map(|server| {
             [TransferKind::Incremental, TransferKind::Full]
                 .into_iter()
                 .find(|transfer_kind| self.may_send(server, *transfer_kind))?;
@@ -354,18 +356,18 @@ impl Rules<'_> {
             let transfer_kind = self
                 .compute
                 .transfer_kind_of_copy(server, &target.0, &purpose);
-            let has_turn = self.may_send(server, transfer_kind)
+            let may_start = self.may_send(server, transfer_kind)
                 && self.may_receive(target.0.host, server, transfer_kind)
                 && site.is_none_or(|site| {
                     self.compute
                         .may_start_copy_to_site(site, server, transfer_kind)
                 });
-            has_turn.then_some((server, target))
+            may_start.then_some((server, target))
         })?;
-        let silent = [server.place.host, to.host]
+        let silent_host = [server.place.host, to.host]
             .into_iter()
             .find(|host| self.silent_since(*host).is_some());
-        let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
+        let problem = problem.or(silent_host.map(|host| self.host_inactive_problem(host)));
         let work = TaskKind::Copy {
             run: run.id,
             to,
@@ -401,15 +403,15 @@ impl Rules<'_> {
                 .as_ref()
                 .is_none_or(|(at, _)| task.started_at < *at)
         };
-        let shares =
+        let has_same_target =
             |other: &&Task| other.run().is_some() && other.work.target() == task.work.target();
-        let beside = self
+        let parallel_copies = self
             .compute
             .tasks()
             .take_while(overlaps)
-            .filter(shares)
+            .filter(has_same_target)
             .take(MAX_COPIES_PER_HOST);
-        u32::try_from(beside.count().max(1)).unwrap_or(u32::MAX)
+        u32::try_from(parallel_copies.count().max(1)).unwrap_or(u32::MAX)
     }
 
     /// The target pool of a copy, and the problem if the copy cannot even begin.
@@ -466,12 +468,12 @@ impl Rules<'_> {
             }
             (Destination::Dataset(name), kind) => {
                 let place = self.compute.dataset(name)?.place.clone();
-                let other = self.compute.pool(&place).map(|pool| pool.kind) != kind;
+                let is_other_store = self.compute.pool(&place).map(|pool| pool.kind) != kind;
                 let detail = format!(
                     "the dataset {name} is of another store than the pool {}",
                     server.place.pool
                 );
-                (place, other.then(|| missing(detail)).flatten())
+                (place, is_other_store.then(|| missing(detail)).flatten())
             }
         })
     }
@@ -493,11 +495,11 @@ impl Rules<'_> {
         };
         let is_slow = rate.limiter == Limiter::Link
             && link_mbps(&rate) * f64::from(self.copies_beside(task)) < SLOW_LINK_MBPS;
-        let is_news = match plan.is_slow {
+        let should_record = match plan.is_slow {
             true => mbps(rate.bytes, rate.millis) > RECOVERED_LINK_MBPS && rate.bytes >= (8 << 20),
             false => is_slow && self.now.log.since(plan.slow_at) >= SLOW_LINK_WARNING_INTERVAL,
         };
-        is_news.then(|| {
+        should_record.then(|| {
             LinkJudged {
                 schedule: plan.schedule.name.clone(),
                 target,

@@ -62,7 +62,7 @@ impl<'a> Rules<'a> {
         definition: ScheduleDefinition,
     ) -> Decided {
         let schedule = self.checked_schedule(&definition)?;
-        let left = Vec::from_iter(self.leave_defaults(&definition)?);
+        let left_defaults = Vec::from_iter(self.leave_defaults(&definition)?);
         let failover = definition.failover.map(|policy| {
             Self::check_failover_to_site(&schedule, policy)
                 .and_then(|()| self.set_failover(&schedule, policy))
@@ -80,7 +80,7 @@ impl<'a> Rules<'a> {
         } else {
             self.schedule_defined_events(schedule, None)
         };
-        Ok([left, defined, failover].concat())
+        Ok([left_defaults, defined, failover].concat())
     }
 
     /// The events that give a schedule these settings.
@@ -101,13 +101,13 @@ impl<'a> Rules<'a> {
     /// used stays used, so that it does not run twice.
     pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Event {
         let clock = self.now.clock;
-        let sound = self
+        let plan_in_time = self
             .compute
             .plan(name)
             .filter(|plan| !plan.is_ahead_of_clock(clock));
-        let after = sound.map_or(clock, |plan| plan.claimed_until.max(clock));
+        let after = plan_in_time.map_or(clock, |plan| plan.claimed_until.max(clock));
         let first = first
-            .or(sound.and_then(|plan| plan.first_slot))
+            .or(plan_in_time.and_then(|plan| plan.first_slot))
             .filter(|first| after < *first);
         SlotsReset {
             schedule: name.to_owned(),
@@ -234,9 +234,10 @@ impl<'a> Rules<'a> {
         events.extend(
             self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?,
         );
-        let at_work = self.compute.open_copies_of(plan);
-        events
-            .extend(at_work.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))));
+        let open_copies = self.compute.open_copies_of(plan);
+        events.extend(
+            open_copies.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))),
+        );
         Ok(events)
     }
 
@@ -245,16 +246,16 @@ impl<'a> Rules<'a> {
         if points.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
-        let are_own = points
+        let reaches_all_points = points
             .iter()
             .all(|point| self.rights.reaches(&point.profile.customer));
         allow(
-            are_own,
+            reaches_all_points,
             "that would remove recovery points of other customers; ask an administrator of all",
         )?;
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
-                |base: &&RecoveryPoint| matches!(&base.purpose, SnapshotPurpose::Base(of) if *of == point.place);
+                |base: &&RecoveryPoint| matches!(&base.purpose, SnapshotPurpose::Base(base_target) if *base_target == point.place);
             self.compute.points_of(point.server).iter().filter(is_base).chain([point])
         });
         Ok(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
@@ -273,9 +274,9 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn add_dataset_in_pool(&self, dataset: Dataset) -> Decided {
-        let is_local = self.require_local_pool(&dataset.place);
+        let local_pool_check = self.require_local_pool(&dataset.place);
         self.add_dataset(dataset)
-            .and_then(|events| is_local.map(|()| events))
+            .and_then(|events| local_pool_check.map(|()| events))
     }
 
     pub(in crate::decide::compute) fn change_dataset_in_pool(&self, dataset: Dataset) -> Decided {
@@ -328,7 +329,7 @@ impl<'a> Rules<'a> {
             .dataset(name)
             .ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
         let destination = Destination::Dataset(name.to_owned());
-        let uses = |plan: &ScheduleState| {
+        let uses_dataset = |plan: &ScheduleState| {
             plan.schedule.destination == destination
                 || plan.open_runs().any(|run| run.settings.0 == destination)
         };
@@ -344,7 +345,7 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("still_in_use", detail));
         }
-        if self.compute.plans().any(uses) {
+        if self.compute.plans().any(uses_dataset) {
             return Err(Refused::InUse(name.to_owned(), "backup jobs"));
         }
         if self.compute.repository(name).is_some() {

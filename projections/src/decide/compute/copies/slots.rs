@@ -35,22 +35,22 @@ impl Slots {
     pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
         // The leader asks for the next slot often, so a binary search skips the day's earlier ones.
         let minutes = move |day| {
-            let all: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY)
+            let slots: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY)
                 .step_by(self.cycle.into())
                 .collect();
-            let passed =
-                all.partition_point(|minute| self.calendar.minute_of(day, *minute) <= time);
-            all.into_iter().skip(passed)
+            let passed_count =
+                slots.partition_point(|minute| self.calendar.minute_of(day, *minute) <= time);
+            slots.into_iter().skip(passed_count)
         };
         let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
-        let all = days.flat_map(move |day| {
+        let slots = days.flat_map(move |day| {
             minutes(day).map(move |minute| self.calendar.minute_of(day, minute))
         });
         // When daylight saving skips an hour, its slots all fall on one moment. Keep one of them.
-        let mut last = time;
-        all.filter(move |slot| {
-            last < *slot && {
-                last = *slot;
+        let mut previous = time;
+        slots.filter(move |slot| {
+            previous < *slot && {
+                previous = *slot;
                 true
             }
         })

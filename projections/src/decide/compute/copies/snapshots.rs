@@ -31,7 +31,7 @@ impl Compute {
     /// Finds a server's snapshot by its label.
     pub fn labelled(&self, server: ServerId, label: &str) -> Option<&RecoveryPoint> {
         self.labelled_points(server)
-            .find_map(|(labelled_point, point)| (labelled_point == label).then_some(point))
+            .find_map(|(point_label, point)| (point_label == label).then_some(point))
     }
 
     fn labelled_points(&self, server: ServerId) -> impl Iterator<Item = (&str, &RecoveryPoint)> {
@@ -46,13 +46,13 @@ impl Compute {
 
     /// The labels of a server's snapshots, including those that open tasks are about to take.
     fn labels_of(&self, server: ServerId) -> Vec<&str> {
-        let coming = self
+        let pending_labels = self
             .open_tasks()
             .filter(|task| task.server() == Some(server))
             .filter_map(Task::label);
         self.labelled_points(server)
             .map(|(label, _)| label)
-            .chain(coming)
+            .chain(pending_labels)
             .collect()
     }
 }
@@ -150,10 +150,10 @@ impl Rules<'_> {
     ) -> Result<String, Refused> {
         self.require_room_for_snapshot(server, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
         let labels = self.compute.labels_of(server.id);
-        let number = labels
+        let used_numbers = labels
             .iter()
             .filter_map(|label| label.strip_prefix(prefix)?.parse::<u32>().ok());
-        let label = format!("{prefix}{}", u64::from(number.max().unwrap_or(0)) + 1);
+        let label = format!("{prefix}{}", u64::from(used_numbers.max().unwrap_or(0)) + 1);
         if labels.contains(&label.as_str()) {
             Err(Refused::Exists("snapshot", label))
         } else {
@@ -164,7 +164,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn require_room_for_snapshot(
         &self,
         server: &Server,
-        most: usize,
+        limit: usize,
     ) -> Result<(), Refused> {
         let count = self.compute.labels_of(server.id).len();
         let name = &server.profile.name;
@@ -172,7 +172,7 @@ impl Rules<'_> {
             format!("{name} has {count} snapshots"),
             format!("remove one with `palisade server snapshot {name} LABEL --remove`"),
         );
-        if count < most {
+        if count < limit {
             Ok(())
         } else {
             Err(Refused::conflict("too_many_snapshots", detail))
@@ -184,11 +184,12 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn keep_labelled_snapshot(
         &self,
         task: &Task,
-        done: Step,
+        finished_step: Step,
     ) -> Option<Event> {
         let server = self.compute.server(task.server()?)?;
         let label = task.label()?;
-        let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| task.point())?;
+        let id =
+            matches!(finished_step, Step::Snapshot | Step::LastSnapshot).then(|| task.point())?;
         let place = task.at.clone();
         let purpose = SnapshotPurpose::Labelled(label.to_owned());
         let taken_at = self.to_clock_time(self.now.log);
@@ -220,7 +221,7 @@ impl Rules<'_> {
             return None;
         }
         let step = task.step()?;
-        let (last, cause) = match (step, problem.code) {
+        let (last_step, cause) = match (step, problem.code) {
             // The server has no volume, for example after a failed rollback, so nothing is
             // replaced.
             (Step::LastSnapshot, ProblemCode::Missing) => (Step::ReplaceVolume, None),
@@ -232,7 +233,7 @@ impl Rules<'_> {
         Some(
             TaskPlanned {
                 task: task.id,
-                steps: done.chain([last]).collect(),
+                steps: done.chain([last_step]).collect(),
                 cause,
             }
             .into(),
@@ -271,12 +272,15 @@ pub(in crate::decide::compute) fn temporary_snapshots_of(task: &Task) -> Vec<Lef
         .result_of(Step::Snapshot)
         .or(task.result_of(Step::LastSnapshot))
         .is_some();
-    let sent = if task.steps().contains(&Step::Send) {
+    let sent_point = if task.steps().contains(&Step::Send) {
         task.source_point()
     } else {
         None
     };
-    let points = (!is_kept).then(|| task.point()).into_iter().chain(sent);
+    let points = (!is_kept)
+        .then(|| task.point())
+        .into_iter()
+        .chain(sent_point);
     points
         .filter_map(|point| {
             Some(leftover_in(

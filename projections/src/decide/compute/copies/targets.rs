@@ -72,8 +72,8 @@ impl Compute {
     /// learns the time only from a round, and waiting servers start none.
     pub(super) fn has_overdue_target(&self, now: Timestamp) -> bool {
         let has_copies = |host: &HostId| {
-            let mut chosen = self.plans().filter(|plan| plan.chooses_hosts());
-            chosen.any(|plan| plan.copied_to.values().any(|target| target == host))
+            let mut auto_plans = self.plans().filter(|plan| plan.chooses_hosts());
+            auto_plans.any(|plan| plan.copied_to.values().any(|target| target == host))
         };
         let is_over = |end: Timestamp| self.routines.round_at < end && end <= now;
         self.hosts
@@ -102,26 +102,27 @@ impl Compute {
             .iter()
             .filter(|(host, _)| **host != server.place.host && !self.is_removed(**host));
         others
-            .flat_map(|(_, known)| &known.capabilities.pools)
+            .flat_map(|(_, engine_host)| &engine_host.capabilities.pools)
             .any(|pool| Some(pool.kind) == kind)
     }
 
     /// The candidate pools for the server's next copy; empty while the current target is expected
     /// back.
     fn candidates(&self, plan: &ScheduleState, server: &Server) -> impl Iterator<Item = PoolRef> {
-        let all = || {
+        let all_pools = || {
             self.engine_hosts()
                 .filter_map(|host| self.pool_for_copy(host, server))
         };
-        let kept = self.kept_target(plan, server);
-        let is_awaited = kept.is_some_and(|kept| self.pool_for_copy(kept, server).is_none());
-        let can_replace = kept.is_none() && all().nth(1).is_some();
-        let replaced = if can_replace {
+        let kept_target = self.kept_target(plan, server);
+        let is_awaited = kept_target
+            .is_some_and(|kept_target| self.pool_for_copy(kept_target, server).is_none());
+        let can_replace = kept_target.is_none() && all_pools().nth(1).is_some();
+        let replaced_target = if can_replace {
             self.last_target(plan, server)
         } else {
             None
         };
-        all().filter(move |place| !is_awaited && Some(place.host) != replaced)
+        all_pools().filter(move |place| !is_awaited && Some(place.host) != replaced_target)
     }
 
     /// Whether a copy of a server could begin now.
@@ -132,16 +133,17 @@ impl Compute {
     /// Whether a server is to be copied immediately because it has no valid target. Failovers from
     /// a dead target come first.
     pub(super) fn awaits_target(&self, plan: &ScheduleState, server: &Server) -> bool {
-        let last = plan.copied_to.get(&server.id).copied();
-        let awaits_start_time = last.is_none() && Some(plan.claimed_until) < plan.first_slot;
-        if awaits_start_time || (last.is_some() && self.kept_target(plan, server).is_some()) {
+        let last_target = plan.copied_to.get(&server.id).copied();
+        let awaits_start_time = last_target.is_none() && Some(plan.claimed_until) < plan.first_slot;
+        if awaits_start_time || (last_target.is_some() && self.kept_target(plan, server).is_some())
+        {
             return false;
         }
         self.candidates(plan, server)
-            .any(|place| Some(place.host) != last)
+            .any(|place| Some(place.host) != last_target)
             && !self
                 .open_tasks()
-                .any(|task| task.is_failover() && Some(task.at.host) == last)
+                .any(|task| task.is_failover() && Some(task.at.host) == last_target)
     }
 
     /// Whether a host needs only an incremental copy of a server: it has a recovery point that the
@@ -186,14 +188,14 @@ impl Compute {
         server: &Server,
         loads: &Loads,
     ) -> Option<HostId> {
-        let present = self.kept_target(plan, server);
+        let present_target = self.kept_target(plan, server);
         let store = self.store_of(server);
         let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
         let rank = |place: &PoolRef| {
             let host = place.host;
-            let is_other = Some(place.host) != present;
-            let carried = loads.after_failover(server, host);
-            let unfit = (
+            let is_other = Some(place.host) != present_target;
+            let memory_after_failover = loads.after_failover(server, host);
+            let obstacles = (
                 self.usable_pool(
                     host,
                     Requirements {
@@ -206,7 +208,7 @@ impl Compute {
                 !self.has_room_beside(
                     place,
                     &server.profile,
-                    carried.saturating_sub(server.profile.memory_bytes),
+                    memory_after_failover.saturating_sub(server.profile.memory_bytes),
                 ),
                 is_other && (self.is_draining(host) || self.is_nearly_full(place)),
             );
@@ -221,10 +223,10 @@ impl Compute {
                 is_other,
             );
             (
-                unfit,
+                obstacles,
                 loads.affinity_violations_of_copy(server, host),
                 cost,
-                self.share_of(host, carried),
+                self.share_of(host, memory_after_failover),
             )
         };
         self.candidates(plan, server)

@@ -107,14 +107,14 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn record_earlier_choices(
         &self,
-        made: &BTreeSet<Choice>,
+        made_choices: &BTreeSet<Choice>,
     ) -> Option<Vec<Event>> {
         if !self.compute.lacks_earlier_choices() {
             return None;
         }
-        let kept = made.intersection(&self.compute.choices.open);
-        let servers = Vec::from_iter(kept.filter_map(|choice| choice.server()));
-        let has_block_scope = made.contains(&Choice::BlockScope);
+        let open_made_choices = made_choices.intersection(&self.compute.choices.open);
+        let servers = Vec::from_iter(open_made_choices.filter_map(|choice| choice.server()));
+        let has_block_scope = made_choices.contains(&Choice::BlockScope);
         let mut parts =
             Vec::from_iter(servers.chunks(ChoicesFound::MAX_SERVERS).map(<[_]>::to_vec));
         if parts.is_empty() {

@@ -18,10 +18,10 @@ const MAX_READINGS: usize = 1_000;
 impl Compute {
     /// How long a customer's calls are kept. With `None`, returns the cluster's setting.
     pub fn call_retention(&self, customer: Option<&str>) -> CallRetention {
-        let chosen =
+        let retention_set_for =
             |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
-        let of_cluster = chosen(None).unwrap_or_else(|| self.first_call_retention());
-        chosen(customer).map_or(of_cluster, |retention| retention.within(of_cluster))
+        let of_cluster = retention_set_for(None).unwrap_or_else(|| self.first_call_retention());
+        retention_set_for(customer).map_or(of_cluster, |retention| retention.within(of_cluster))
     }
 
     /// The maximum size of the call records on each host, in bytes.
@@ -45,13 +45,16 @@ impl Compute {
     /// The events that reproduce the current call retention settings in a new cluster.
     pub fn call_choices(&self) -> impl Iterator<Item = CallRecordsSet> {
         let retention = self.first_call_retention();
-        let is_unsaid = retention != CallRetention::USUAL && !self.call_records.contains_key(&None);
-        let first = is_unsaid.then_some(CallRecordsSet {
+        let is_implicit =
+            retention != CallRetention::USUAL && !self.call_records.contains_key(&None);
+        let initial_setting = is_implicit.then_some(CallRecordsSet {
             customer: None,
             retention,
             size_bytes: None,
         });
-        first.into_iter().chain(self.call_records.values().cloned())
+        initial_setting
+            .into_iter()
+            .chain(self.call_records.values().cloned())
     }
 }
 
@@ -80,19 +83,26 @@ impl Rules<'_> {
             };
             return Err(Refused::invalid("size_bytes", &bytes.to_string(), advice));
         }
-        let checked = |field, asked: Option<u16>, before: u16, most: u16| match asked {
-            Some(days) if most < days => Err(Refused::invalid(
-                field,
-                &days.to_string(),
-                format!("is too long; use 0 to {most} days"),
-            )),
-            _ => Ok(asked.unwrap_or(before).min(most)),
-        };
+        let checked_days =
+            |field, requested: Option<u16>, before: u16, max_days: u16| match requested {
+                Some(days) if max_days < days => Err(Refused::invalid(
+                    field,
+                    &days.to_string(),
+                    format!("is too long; use 0 to {max_days} days"),
+                )),
+                _ => Ok(requested.unwrap_or(before).min(max_days)),
+            };
         let before = self.compute.call_retention(customer.as_deref());
-        let at_least = before.summary_days.max(message_days.unwrap_or(0));
-        let summary_days = checked("summary_days", summary_days, at_least, limit.summary_days)?;
-        let most = limit.message_days.min(summary_days);
-        let message_days = checked("message_days", message_days, before.message_days, most)?;
+        let default_summary_days = before.summary_days.max(message_days.unwrap_or(0));
+        let summary_days = checked_days(
+            "summary_days",
+            summary_days,
+            default_summary_days,
+            limit.summary_days,
+        )?;
+        let max_days = limit.message_days.min(summary_days);
+        let message_days =
+            checked_days("message_days", message_days, before.message_days, max_days)?;
         let size_bytes = customer
             .is_none()
             .then(|| size_bytes.unwrap_or(self.compute.call_store_bytes()));

@@ -95,13 +95,13 @@ impl Rules<'_> {
         let now = self.now.log;
         let blocks = &self.model.addresses.blocks;
         let still_applies = |(source, _): &(IpAddr, Unblock)| {
-            let around = blocks.around(*source).map(|(_, block)| block);
-            let all = blocks
+            let network_blocks = blocks.around(*source).map(|(_, block)| block);
+            let all_blocks = blocks
                 .blocks(*source)
                 .iter()
-                .chain(around)
+                .chain(network_blocks)
                 .chain(blocks.at_systems(*source, now));
-            let live = all.filter(|block| block.is_live(now));
+            let live = all_blocks.filter(|block| block.is_live(now));
             let last_start = live
                 .map(|block| block.until.before(block.detail.length))
                 .max();
@@ -126,18 +126,19 @@ impl Rules<'_> {
         let now = self.now.log;
         let network = IpNet::from(source);
         let customer = customer.to_owned();
-        let held = self.model.held(source, None, now);
-        if let Verdict::Denied { .. } = verdict(&held) {
+        let restrictions = self.model.held(source, None, now);
+        if let Verdict::Denied { .. } = verdict(&restrictions) {
             let detail = format!(
                 "{source} is on the provider's denylist, which holds for all; ask your provider"
             );
             return Err(Refused::conflict("denied_by_provider", detail));
         }
         let entries = self.compute.lists_of(&customer).entries(now);
-        let around = Vec::from_iter(entries.filter(|(listed, _)| listed.contains(&source)));
+        let enclosing_entries =
+            Vec::from_iter(entries.filter(|(listed, _)| listed.contains(&source)));
         let is_denial = |(_, entry): &&(IpNet, &CustomerEntry)| entry.list == AddressList::Deny;
-        let is_denied = around.last().filter(is_denial).is_some();
-        let wider = around
+        let is_denied = enclosing_entries.last().filter(is_denial).is_some();
+        let wider = enclosing_entries
             .iter()
             .rfind(|(listed, _)| *listed != network)
             .filter(is_denial);
@@ -156,7 +157,7 @@ impl Rules<'_> {
             }
             .into()
         });
-        let ports = self
+        let port_block_ends = self
             .model
             .addresses
             .blocks
@@ -164,13 +165,13 @@ impl Rules<'_> {
             .map(|(_, block)| block.until);
         let is_own = |system| self.model.owners().of(system) == Some(customer.as_str());
         let at_systems = self.model.addresses.blocks.at_systems(source, now);
-        let at_own = at_systems
+        let own_system_block_ends = at_systems
             .filter(|block| block.system.is_some_and(is_own))
             .map(|block| block.until);
-        let end = if held.allowed.is_none() {
-            ports
-                .chain(at_own)
-                .chain(held.block.map(|block| block.until))
+        let end = if restrictions.allowed.is_none() {
+            port_block_ends
+                .chain(own_system_block_ends)
+                .chain(restrictions.block.map(|block| block.until))
                 .max()
         } else {
             None
@@ -209,8 +210,8 @@ impl Rules<'_> {
             );
             return Err(Refused::invalid("seconds", &seconds.to_string(), advice));
         }
-        let staying = self.compute.lists_of(customer).entries(self.now.log);
-        if staying
+        let existing_entries = self.compute.lists_of(customer).entries(self.now.log);
+        if existing_entries
             .filter(|(listed, _)| !networks.contains(listed))
             .count()
             + networks.len()

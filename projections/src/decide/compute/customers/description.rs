@@ -33,27 +33,30 @@ impl DescriptionChange {
                 "Ana Ruiz, ana@example.net",
             ),
         ];
-        for (field, text, most, example) in lines {
+        for (field, text, max_characters, example) in lines {
             if let Some(text) = text
                 .as_ref()
-                .filter(|text| most < text.chars().count() || !is_visible_line(text))
+                .filter(|text| max_characters < text.chars().count() || !is_visible_line(text))
             {
                 let advice = format!(
-                    "is not one line of up to {most} visible characters, such as '{example}'"
+                    "is not one line of up to {max_characters} visible characters, such as '{example}'"
                 );
                 return Err(Refused::invalid(field, text, advice));
             }
         }
-        let is_wrong = |note: &&String| {
+        let is_invalid = |note: &&String| {
             note.chars().count() > MAX_NOTE || !note.split('\n').all(is_visible_line)
         };
-        self.note.as_ref().filter(is_wrong).map_or(Ok(()), |note| {
-            Err(Refused::invalid(
-                "note",
-                note,
-                format!("is not a text of up to {MAX_NOTE} visible characters"),
-            ))
-        })
+        self.note
+            .as_ref()
+            .filter(is_invalid)
+            .map_or(Ok(()), |note| {
+                Err(Refused::invalid(
+                    "note",
+                    note,
+                    format!("is not a text of up to {MAX_NOTE} visible characters"),
+                ))
+            })
     }
 }
 
@@ -71,18 +74,20 @@ impl Compute {
 
     /// Removes from a historical state the contacts and notes of customers that were removed since.
     pub(crate) fn forget_contacts(&mut self, accounts: &Accounts, present: &Forgotten) {
-        let has_gone =
+        let is_removed =
             |name: &String| present.customers.get(name) != Some(&accounts.customer_since(name));
-        let gone = self
+        let of_removed_customers = self
             .descriptions
             .values_mut()
-            .filter(|customer_described| has_gone(&customer_described.customer));
+            .filter(|customer_described| is_removed(&customer_described.customer));
         let kept = self
             .kept
             .customers
             .iter_mut()
             .filter(|customer| !present.kept.contains(&customer.removed_at));
-        for customer_described in gone.chain(kept.filter_map(KeptCustomer::description_mut)) {
+        for customer_described in
+            of_removed_customers.chain(kept.filter_map(KeptCustomer::description_mut))
+        {
             (customer_described.contact, customer_described.note) = Default::default();
         }
     }

@@ -27,7 +27,7 @@ pub enum NoCopiesReason {
 impl Compute {
     /// The job that backs a server up, or that copies it to another host.
     pub fn schedule_that_protects(&self, server: &Server, is_backup: bool) -> Option<String> {
-        let copies_it = |plan: &&ScheduleState| {
+        let protects_server = |plan: &&ScheduleState| {
             let is_own_host = matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host);
             // With defaults, a job that copies to a site does not count as replication to a host.
             let is_of_kind = plan.is_replication() != is_backup
@@ -38,7 +38,7 @@ impl Compute {
                 && !is_own_host
                 && !plan.is_of_cluster()
         };
-        let of_cluster = if is_backup {
+        let cluster_schedule = if is_backup {
             server.safety.backups.clone()
         } else if self.has_other_host_for(server) {
             server.safety.copy_schedule().cloned()
@@ -46,9 +46,9 @@ impl Compute {
             None
         };
         self.plans()
-            .find(copies_it)
+            .find(protects_server)
             .map(|plan| plan.schedule.name.clone())
-            .or(of_cluster)
+            .or(cluster_schedule)
     }
 
     /// The server option that enables backups or replication, or why that is impossible.
@@ -92,7 +92,7 @@ impl Compute {
             let mut pools = self
                 .host(host)
                 .into_iter()
-                .flat_map(|known| &known.capabilities.pools);
+                .flat_map(|engine_host| &engine_host.capabilities.pools);
             pools.any(|pool| Some(pool.kind) == self.store_of(server))
         };
         self.engine_hosts()

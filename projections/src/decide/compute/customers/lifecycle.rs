@@ -49,13 +49,8 @@ impl Compute {
         customer: &'a str,
         now: Timestamp,
     ) -> Contents<'a> {
-        let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Customer(candidate) if candidate == customer);
-        let names_it = |user: &&User| {
-            user.profile
-                .customers
-                .iter()
-                .any(|other_customer| other_customer == customer)
-        };
+        let selects_customer = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Customer(name) if name == customer);
+        let is_member = |user: &&User| user.profile.customers.iter().any(|name| name == customer);
         Contents {
             servers: self
                 .servers()
@@ -65,12 +60,12 @@ impl Compute {
                 .points()
                 .filter(|point| point.profile.customer == customer)
                 .collect(),
-            schedules: self.plans().filter(selects_it).collect(),
+            schedules: self.plans().filter(selects_customer).collect(),
             networks: self
                 .networks()
                 .filter(|network| network.customer == customer)
                 .collect(),
-            users: accounts.users().filter(names_it).collect(),
+            users: accounts.users().filter(is_member).collect(),
             roles: accounts
                 .roles()
                 .filter(|role| role.customer == customer)
@@ -102,11 +97,10 @@ impl Compute {
         at: Timestamp,
     ) {
         if let Some(before) = self.servers.get(&id).map(|server| &server.profile) {
-            let same = after.filter(|after| after.customer == before.customer);
-            for address in before
-                .addresses()
-                .filter(|address| same.is_none_or(|after| !after.has_address(address.address)))
-            {
+            let with_same_customer = after.filter(|after| after.customer == before.customer);
+            for address in before.addresses().filter(|address| {
+                with_same_customer.is_none_or(|after| !after.has_address(address.address))
+            }) {
                 self.holders.remove(&address.address);
             }
         }
@@ -193,18 +187,18 @@ impl Compute {
                 .insert(suspended.customer.clone());
             // A removal suspends without a reason, so a suspension with a reason was ordered by a
             // user.
-            let is_persons = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
-            let his = self
+            let is_by_user = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
+            let kept_records = self
                 .kept
                 .customers
                 .iter_mut()
                 .filter(|kept| kept.customer == suspended.customer);
-            for customer in his.filter(|kept| kept.stage == CustomerStage::Removing) {
+            for customer in kept_records.filter(|kept| kept.stage == CustomerStage::Removing) {
                 // A customer who was suspended before has no server that is switched on.
                 for (id, is_on) in customer.servers.iter_mut() {
                     *is_on = suspended.running.contains(id);
                 }
-                if is_persons {
+                if is_by_user {
                     customer.suspension = Some(suspended.reason.clone());
                 }
             }
@@ -222,9 +216,9 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn decide_for_customer(
         &self,
         customer: String,
-        asked: CustomerCommand,
+        command: CustomerCommand,
     ) -> Decided {
-        match asked {
+        match command {
             CustomerCommand::Unblock(sources) => self.unblock_for(&customer, sources),
             CustomerCommand::List {
                 list,
@@ -306,17 +300,18 @@ impl Rules<'_> {
             .compute
             .servers()
             .filter(|server| server.profile.customer == customer);
-        let on = Vec::from_iter(servers.filter(|server| server.is_on || runs_at_site(server)));
-        if on.len() > MAX_STOPPED {
+        let running_servers =
+            Vec::from_iter(servers.filter(|server| server.is_on || runs_at_site(server)));
+        if running_servers.len() > MAX_STOPPED {
             let detail =
                 format!("{customer} runs more than {MAX_STOPPED} servers; stop some first");
             return Err(Refused::conflict("list_full", detail));
         }
         let running = before.map_or_else(
-            || on.iter().map(|server| server.id).collect(),
+            || running_servers.iter().map(|server| server.id).collect(),
             |before| before.running.clone(),
         );
-        let ended = self.end_sessions_of(&customer);
+        let sessions_ended = self.end_sessions_of(&customer);
         let suspended = CustomerSuspended {
             customer,
             reason: reason.unwrap_or_default(),
@@ -326,11 +321,12 @@ impl Rules<'_> {
         Ok([suspended.into()]
             .into_iter()
             .chain(
-                on.into_iter()
+                running_servers
+                    .into_iter()
                     .filter(|server| server.is_on)
                     .map(|server| self.power(server, false)),
             )
-            .chain(ended)
+            .chain(sessions_ended)
             .collect())
     }
 
@@ -338,18 +334,18 @@ impl Rules<'_> {
     fn end_sessions_of(&self, customer: &str) -> Option<Event> {
         let accounts = &self.model.accounts;
         let sessions = &self.model.sessions;
-        let is_shut = |name: &String| name == customer || accounts.suspension(name).is_some();
-        let is_shut_out = |user: &User| {
-            !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_shut)
+        let is_suspended = |name: &String| name == customer || accounts.suspension(name).is_some();
+        let is_locked_out = |user: &User| {
+            !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_suspended)
         };
-        let open = sessions.open().map(|began| began.session);
-        let shut_out = open.filter(|id| {
+        let open = sessions.open().map(|sign_in| sign_in.session);
+        let locked_out_sessions = open.filter(|id| {
             sessions
                 .user_of(*id)
                 .and_then(|id| accounts.user(id))
-                .is_some_and(is_shut_out)
+                .is_some_and(is_locked_out)
         });
-        let sessions = Vec::from_iter(shut_out.take(MAX_ENDED_SESSIONS));
+        let sessions = Vec::from_iter(locked_out_sessions.take(MAX_ENDED_SESSIONS));
         (!sessions.is_empty()).then(|| {
             SessionsEnded {
                 sessions,
@@ -371,12 +367,12 @@ impl Rules<'_> {
                 && self.refuse_if_at_site(server).is_ok()
                 && !server.was_stopped_at_site
         };
-        let ran = suspension
+        let servers_to_start = suspension
             .running
             .iter()
             .filter_map(|id| self.compute.server(*id))
             .filter(may_start);
-        let started = Vec::from_iter(ran.map(|server| self.power(server, true)));
+        let started = Vec::from_iter(servers_to_start.map(|server| self.power(server, true)));
         Ok([vec![CustomerResumed { customer }.into()], started].concat())
     }
 
@@ -482,7 +478,7 @@ impl Rules<'_> {
         self.refuse_foreign_network(&after, advice)?;
         self.compute.add_limits_for_quotas(&mut after);
         self.add_customers_limits(&mut after, &server.place, None);
-        let named = name_all_endpoints(&after);
+        let naming_events = name_all_endpoints(&after);
         let (removals, lost) = self.leave_names_behind(server, &after.customer);
         let changed = ServerChanged {
             server: id,
@@ -497,7 +493,7 @@ impl Rules<'_> {
         Ok([
             removals,
             vec![changed.into()],
-            named,
+            naming_events,
             Vec::from_iter(lost),
             Vec::from_iter(exposed),
         ]

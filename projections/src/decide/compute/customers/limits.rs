@@ -36,7 +36,7 @@ impl Compute {
     /// The seconds that a provider's command waits for a server to shut down. A grace period above
     /// the default counts only if the provider has set it.
     pub fn grace_for_provider(&self, server: &Server) -> u32 {
-        let given = self
+        let imposed_seconds = self
             .customer_limits
             .of_servers
             .get(&server.id)
@@ -45,7 +45,7 @@ impl Compute {
         if server.profile.customer == SYSTEM {
             configured
         } else {
-            configured.min(given.max(DEFAULT_GRACE))
+            configured.min(imposed_seconds.max(DEFAULT_GRACE))
         }
     }
 
@@ -62,9 +62,9 @@ impl Compute {
         for limit in limits {
             let is_of_container =
                 matches!(limit, ServerOption::Processes(_) | ServerOption::Swap(_));
-            let is_kept = !(is_zfs && matches!(limit, ServerOption::Io(_)))
+            let is_enforceable = !(is_zfs && matches!(limit, ServerOption::Io(_)))
                 && (spec.engine == EngineKind::Lxc || !is_of_container);
-            if is_kept && !is_looser(spec, limit) {
+            if is_enforceable && !is_looser(spec, limit) {
                 spec.set(limit.clone());
             }
         }
@@ -127,14 +127,14 @@ impl Compute {
             .customer_limits
             .of_servers
             .remove(&id)
-            .filter(|other_imposed| other_imposed.limits != Limits::default());
+            .filter(|imposed| imposed.limits != Limits::default());
         if let Some((imposed, server)) = imposed.zip(self.servers.get(&id)) {
-            let kept = self
+            let of_deleted = self
                 .customer_limits
                 .of_deleted
                 .entry(server.profile.customer.clone())
                 .or_default();
-            *kept = imposed.limits.and(Some(kept));
+            *of_deleted = imposed.limits.and(Some(of_deleted));
         }
     }
 }
@@ -235,8 +235,8 @@ impl Rules<'_> {
                     .of_customers
                     .get(&spec.customer),
             );
-            for named in spec.options.iter() {
-                of_customer.lift(named);
+            for option in spec.options.iter() {
+                of_customer.lift(option);
             }
             of_customer
         } else {

@@ -89,10 +89,10 @@ impl Compute {
     pub fn amount_used(&self, accounts: &Accounts, customer: &str, resource: Resource) -> u64 {
         match resource {
             Resource::Users => {
-                let names_it = |names: &[String]| names.iter().any(|name| name == customer);
+                let names_customer = |names: &[String]| names.iter().any(|name| name == customer);
                 accounts
                     .users()
-                    .filter(|user| names_it(&user.profile.customers))
+                    .filter(|user| names_customer(&user.profile.customers))
                     .count() as u64
             }
             Resource::Roles => accounts
@@ -113,14 +113,14 @@ impl Compute {
         let servers = self
             .servers()
             .filter(|server| server.profile.customer == customer);
-        let is_taken_by_checks =
+        let is_used_by_restore_tests =
             matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
-        let checks = self
+        let restore_tests = self
             .charged_restore_tests()
-            .filter(|(task, _)| is_taken_by_checks && task.is_of_customer(customer));
+            .filter(|(task, _)| is_used_by_restore_tests && task.is_of_customer(customer));
         servers
             .map(|server| self.taken_by_server(server.id, &server.profile, resource))
-            .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
+            .chain(restore_tests.map(|(_, spec)| taken_by(spec, resource)))
             .fold(0, u64::saturating_add)
     }
 
@@ -178,7 +178,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn set_quotas(
         &self,
         customer: String,
-        wanted: Vec<(Resource, Option<u64>)>,
+        requested: Vec<(Resource, Option<u64>)>,
     ) -> Decided {
         self.rights.require(Privilege::CustomerEdit)?;
         if !self.is_provider() {
@@ -195,9 +195,9 @@ impl Rules<'_> {
             ));
         }
         let last_of = |resource| {
-            wanted
+            requested
                 .iter()
-                .rfind(|(named, _)| *named == resource)
+                .rfind(|(requested_resource, _)| *requested_resource == resource)
                 .copied()
         };
         let mut quotas = Vec::from_iter(Resource::ALL.into_iter().filter_map(last_of));
@@ -247,7 +247,7 @@ impl Rules<'_> {
         &self,
         customer: &str,
         resource: Resource,
-        more: u64,
+        growth: u64,
     ) -> Result<(), Refused> {
         let quota = self
             .compute
@@ -259,7 +259,7 @@ impl Rules<'_> {
                     .unwrap_or(default_quota(resource)),
                 false => quota,
             });
-        check_growth(self.model, customer, resource, quota, more)
+        check_growth(self.model, customer, resource, quota, growth)
     }
 }
 
@@ -313,23 +313,23 @@ fn check_growth(
     customer: &str,
     resource: Resource,
     quota: Option<u64>,
-    more: u64,
+    growth: u64,
 ) -> Result<(), Refused> {
-    if more == 0 {
+    if growth == 0 {
         return Ok(());
     }
     let Some(quota) = quota else { return Ok(()) };
     let used = model
         .compute
         .amount_used(&model.accounts, customer, resource);
-    if used.saturating_add(more) <= quota {
+    if used.saturating_add(growth) <= quota {
         return Ok(());
     }
-    let [quota, used, more] = [quota, used, more].map(|amount| amount_text(resource, amount));
+    let [quota, used, growth] = [quota, used, growth].map(|amount| amount_text(resource, amount));
     let name = resource.name();
     let detail = RefusalText::advised(
         format!(
-            "the quota of {customer} for {name} is {quota}; it uses {used}, and this needs {more} \
+            "the quota of {customer} for {name} is {quota}; it uses {used}, and this needs {growth} \
              more."
         ),
         format!("The provider raises it with `palisade customer set {customer} --{name}`"),

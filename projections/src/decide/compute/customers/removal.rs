@@ -39,12 +39,10 @@ pub(in crate::decide) fn keep_customer(
         );
         return Err(Refused::conflict("list_full", detail));
     }
-    let members = model.accounts.users().filter(|user| {
-        user.profile
-            .customers
-            .iter()
-            .any(|other_customer| other_customer == customer)
-    });
+    let members = model
+        .accounts
+        .users()
+        .filter(|user| user.profile.customers.iter().any(|name| name == customer));
     let users = members.map(|user| KeptUser {
         user: user.id,
         profile: user.profile.clone(),
@@ -83,16 +81,16 @@ impl<'a> Rules<'a> {
         self.require_right_to_manage(&customer)?;
         self.require_all_of_a_customer()?;
         let mut sources = self.compute.sites().filter_map(|state| state.site.policy());
-        if sources.any(|customer_limits| customer_limits.customer == customer) {
+        if sources.any(|policy| policy.customer == customer) {
             return Err(Refused::InUse(customer, "sites"));
         }
-        let keeping = match (is_purged, self.compute.removal_of(&customer)) {
+        let keep_or_purge = match (is_purged, self.compute.removal_of(&customer)) {
             (true, kept) => kept.map(|kept| purged(kept, PurgeCause::Asked)),
             // A removal that erases data has begun, so it cannot be made undoable any more.
             (false, _) if self.compute.removals.contains(&customer) => None,
             (false, _) => keep_customer(self.model, &customer, self.now.clock)?,
         };
-        Ok(keeping
+        Ok(keep_or_purge
             .into_iter()
             .chain(self.suspend(customer, None)?)
             .collect())
@@ -136,7 +134,7 @@ impl<'a> Rules<'a> {
             if let Some(network) = networks.first() {
                 return self.remove_network(&network.name).ok();
             }
-            let wanted: AccountEvent = if let Some(user) = users.first() {
+            let account_change: AccountEvent = if let Some(user) = users.first() {
                 without_customer(user, customer)
             } else if let Some(token) = tokens.first() {
                 let user = self.model.accounts.user(token.user)?.person();
@@ -156,15 +154,15 @@ impl<'a> Rules<'a> {
                 }
                 .into()
             };
-            self.change_accounts(wanted).ok()
+            self.change_accounts(account_change).ok()
         })
     }
 
-    fn change_accounts(&self, wanted: impl Into<AccountEvent>) -> Result<Vec<Event>, Rejection> {
+    fn change_accounts(&self, event: impl Into<AccountEvent>) -> Result<Vec<Event>, Rejection> {
         self.model.accounts.decide(
             &self.model.sessions,
             &Caller::SYSTEM,
-            wanted.into(),
+            event.into(),
             self.now.clock,
         )
     }
@@ -206,9 +204,9 @@ impl<'a> Rules<'a> {
         &self,
         name: &str,
         removed_at: Timestamp,
-        new: Option<String>,
+        new_name: Option<String>,
     ) -> Decided {
-        let customer_name = new.unwrap_or_else(|| name.to_owned());
+        let customer_name = new_name.unwrap_or_else(|| name.to_owned());
         let customer = self.removed_customer(name, removed_at)?;
         if self.model.accounts.has_customer(&customer_name) {
             let detail = RefusalText::advised(
@@ -226,7 +224,7 @@ impl<'a> Rules<'a> {
             let running = customer
                 .servers
                 .iter()
-                .filter(|(_, ran)| **ran)
+                .filter(|(_, was_running)| **was_running)
                 .map(|(id, _)| *id)
                 .collect();
             CustomerSuspended {
@@ -262,11 +260,11 @@ impl<'a> Rules<'a> {
                     Some(vec![purged(customer, PurgeCause::Expired)])
                 }
                 CustomerStage::Purging => {
-                    let gone = customer
+                    let deleted_servers = customer
                         .owned
                         .iter()
                         .filter(|id| self.compute.server(**id).is_none());
-                    self.remove_copies(gone.flat_map(|id| self.compute.points_of(*id)))
+                    self.remove_copies(deleted_servers.flat_map(|id| self.compute.points_of(*id)))
                 }
                 CustomerStage::Removing | CustomerStage::Removed => None,
             })
@@ -394,7 +392,7 @@ impl<'a> Rules<'a> {
         customer: &String,
     ) -> Option<Vec<Event>> {
         let accounts = &self.model.accounts;
-        let Some(present) = accounts.user(*user) else {
+        let Some(existing_user) = accounts.user(*user) else {
             accounts
                 .user_by_email(&profile.email)
                 .is_none()
@@ -414,8 +412,8 @@ impl<'a> Rules<'a> {
                 })
                 .ok();
         };
-        let before = Box::new(present.profile.clone());
-        let mut after = Box::new(present.profile.clone());
+        let before = Box::new(existing_user.profile.clone());
+        let mut after = Box::new(existing_user.profile.clone());
         (!after.customers.is_empty() && !after.customers.contains(customer)).then_some(())?;
         after.customers.push(customer.clone());
         self.change_accounts(UserChanged {
@@ -440,9 +438,7 @@ fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
 /// Removes this customer from a user, or removes the user if it has no other customer.
 fn without_customer(user: &User, customer: &str) -> AccountEvent {
     let mut after = Box::new(user.profile.clone());
-    after
-        .customers
-        .retain(|other_customer| other_customer != customer);
+    after.customers.retain(|name| name != customer);
     if after.customers.is_empty() {
         return UserRemoved {
             user: user.person(),

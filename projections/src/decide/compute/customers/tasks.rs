@@ -48,7 +48,7 @@ impl Rules<'_> {
         let Some(Subject { customer, .. }) = subject else {
             return Ok(());
         };
-        let most = match self.compute.open.len() {
+        let limit = match self.compute.open.len() {
             open if open < MAX_OPEN_TASKS / 2 => MAX_TASKS,
             open if open < MAX_OPEN_FOR_CUSTOMERS => MAX_TASKS_WHEN_CROWDED,
             _ => 0,
@@ -59,9 +59,9 @@ impl Rules<'_> {
             .filter(|task| task.is_of_customer(customer))
             .count();
         let detail = format!(
-            "{customer} has {count} tasks at work, and may have {most} now; wait for their end"
+            "{customer} has {count} tasks at work, and may have {limit} now; wait for their end"
         );
-        if count < most {
+        if count < limit {
             Ok(())
         } else {
             Err(Refused::conflict("quota_exceeded", detail))
@@ -71,14 +71,14 @@ impl Rules<'_> {
     /// The event that makes a new task count for its customer's quotas, if the customer has asked
     /// for it.
     pub(in crate::decide::compute) fn task_charged_event(&self, work: &TaskKind) -> Option<Event> {
-        let takes = matches!(
+        let takes_quota = matches!(
             work,
             TaskKind::RestoreTest { .. }
                 | TaskKind::Snapshot { .. }
                 | TaskKind::Rollback { .. }
                 | TaskKind::Update { .. }
         );
-        (takes && !self.is_provider()).then(|| {
+        (takes_quota && !self.is_provider()).then(|| {
             TaskCharged {
                 task: self.new_task_id(),
             }
@@ -112,11 +112,11 @@ impl Rules<'_> {
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
             self.check_growth(&customer, resource, taken_by(&point.profile, resource))?;
         }
-        let there = self
+        let tests_on_host = self
             .compute
             .charged_restore_tests()
             .filter(|(task, _)| task.at.host == place.host);
-        let memory = there
+        let memory = tests_on_host
             .map(|(_, spec)| spec.memory_bytes)
             .fold(point.profile.memory_bytes, u64::saturating_add);
         self.require_memory(place.host, memory, 0)

@@ -18,12 +18,12 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn set_billing_zone(&self, typed: &str) -> Decided {
+    pub(in crate::decide::compute) fn set_billing_zone(&self, time_zone: &str) -> Decided {
         self.rights.require(Privilege::CustomerEdit)?;
         self.require_all_customers()?;
         let advice = "is not a time zone; use a name such as Europe/Berlin";
-        let name = Calendar::named(typed)
-            .ok_or_else(|| Refused::invalid("time_zone", typed, advice))?
+        let name = Calendar::named(time_zone)
+            .ok_or_else(|| Refused::invalid("time_zone", time_zone, advice))?
             .name();
         let is_new = name != self.compute.usage.calendar().name();
         Ok(Vec::from_iter(is_new.then(|| {
@@ -49,7 +49,7 @@ impl Rules<'_> {
         } = report;
         let book = &self.compute.usage;
         let activity = self.model.host_is_active(host);
-        let may_speak = host == self.command.origin.host
+        let may_report = host == self.command.origin.host
             || (activity != Some(true) && self.model.knows_host(host));
         // Neither the leader's clock nor the reporter's may close a month by itself.
         let now = self.now.clock.min(self.command.observed_at);
@@ -58,7 +58,7 @@ impl Rules<'_> {
         let is_next =
             book.next_day(host) <= Day(day) && book.servers_recorded(host, Day(day)) == skipped;
         let Month(month) = book.month_for(Day(day), now);
-        (may_speak && is_over && is_next && servers.len() <= UsageRecorded::MAX_SERVERS).then(
+        (may_report && is_over && is_next && servers.len() <= UsageRecorded::MAX_SERVERS).then(
             || {
                 vec![
                     UsageRecorded {

@@ -20,11 +20,11 @@ const CLONE_ROOM_DIVISOR: u64 = 4;
 
 /// The bytes that a server counts as in the quota, given its volume's measured size.
 fn counted(spec: &ServerSpec, measured: u64) -> u64 {
-    let said = taken_by(spec, Resource::Disk);
-    if said.saturating_add(said / TOLERANCE_DIVISOR) < measured {
+    let configured = taken_by(spec, Resource::Disk);
+    if configured.saturating_add(configured / TOLERANCE_DIVISOR) < measured {
         measured
     } else {
-        said
+        configured
     }
 }
 
@@ -80,9 +80,10 @@ impl Compute {
 
     /// Whether the log should record that a server's volume has this size.
     pub fn is_size_unrecorded(&self, server: &Server, bytes: u64) -> bool {
-        let known = self.disk_of(server.id, &server.profile);
+        let recorded_bytes = self.disk_of(server.id, &server.profile);
         server.profile.customer != SYSTEM
-            && known / TOLERANCE_DIVISOR < known.abs_diff(counted(&server.profile, bytes))
+            && recorded_bytes / TOLERANCE_DIVISOR
+                < recorded_bytes.abs_diff(counted(&server.profile, bytes))
     }
 
     /// The request that measures what a task's current step makes, if a quota depends on it. Its
@@ -118,9 +119,9 @@ impl Compute {
             return disk.filter(|bytes| *bytes > 0);
         }
         disk.or_else(|| {
-            let room = self.own_quota(&spec.customer, Resource::Disk)?;
+            let quota = self.own_quota(&spec.customer, Resource::Disk)?;
             Some(
-                room.saturating_sub(self.used_by_servers(&spec.customer, Resource::Disk))
+                quota.saturating_sub(self.used_by_servers(&spec.customer, Resource::Disk))
                     + taken_by(spec, Resource::Disk),
             )
         })
@@ -198,7 +199,7 @@ impl Rules<'_> {
         ) else {
             return Ok(output);
         };
-        let (what, more) = match task.creates_server() {
+        let (what, growth) = match task.creates_server() {
             true => (
                 "volume",
                 counted(&server.profile, *bytes)
@@ -208,13 +209,13 @@ impl Rules<'_> {
         };
         let too_large = |refused| {
             let size = format_bytes(*bytes);
-            let why = Rejection::from(refused);
+            let rejection = Rejection::from(refused);
             Problem::new(
                 ProblemCode::NoSpace,
-                format!("the {what} has {size}, and {why}"),
+                format!("the {what} has {size}, and {rejection}"),
             )
         };
-        self.check_growth(&server.profile.customer, Resource::Disk, more)
+        self.check_growth(&server.profile.customer, Resource::Disk, growth)
             .map_err(too_large)
             .map(|()| output)
     }
@@ -287,7 +288,7 @@ impl Rules<'_> {
         let is_unsized = |spec: &ServerSpec| {
             spec.engine == EngineKind::Qemu && ServerOption::disk_bytes(&spec.options).is_none()
         };
-        let is_other = |task: &Task| {
+        let is_unsized_import = |task: &Task| {
             task.work == TaskKind::Import
                 && task.is_of_customer(&spec.customer)
                 && task.profile.as_ref().is_some_and(is_unsized)
@@ -296,7 +297,7 @@ impl Rules<'_> {
             .compute
             .own_quota(&spec.customer, Resource::Disk)
             .is_some();
-        if has_quota && is_unsized(spec) && self.compute.open_tasks().any(is_other) {
+        if has_quota && is_unsized(spec) && self.compute.open_tasks().any(is_unsized_import) {
             let detail = RefusalText::advised(
                 "another machine without a size is being imported",
                 "wait for it, or add --disk SIZE",

@@ -29,8 +29,9 @@ impl Rules<'_> {
             return None;
         }
         let server = compute.server(id)?;
-        let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
-        let gives_way = |task: &Task| {
+        let isolated_pool =
+            Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
+        let can_be_ended = |task: &Task| {
             matches!(
                 task.work,
                 TaskKind::Copy { .. }
@@ -40,7 +41,7 @@ impl Rules<'_> {
                     | TaskKind::Stop { .. }
             ) || (task.changes_host() && !task.has_switched() && !task.may_have_arrived())
         };
-        let mut events = self.end_tasks_or_refuse(server, gives_way).ok()?;
+        let mut events = self.end_tasks_or_refuse(server, can_be_ended).ok()?;
         // A pending takeover to this host has made no volume, and its cleanup would wipe this one.
         let is_wipe = |leftover: &Leftover| {
             (leftover.server, leftover.place.host) == (id, host)
@@ -62,11 +63,11 @@ impl Rules<'_> {
             }
             .into()
         }));
-        let ended = compute
+        let task_epochs = compute
             .open_tasks()
             .filter(|task| task.server() == Some(id))
             .map(|task| task.epoch.next());
-        let epoch = ended.fold(server.epoch, Ord::max).next();
+        let epoch = task_epochs.fold(server.epoch, Ord::max).next();
         events.push(
             ServerRanAlone {
                 subject: server.subject(),
@@ -75,25 +76,29 @@ impl Rules<'_> {
             }
             .into(),
         );
-        let wins = server.place.host == holder && !compute.is_shared(&server.place);
-        events.extend(wins.then(|| {
+        let isolated_host_wins = server.place.host == holder && !compute.is_shared(&server.place);
+        events.extend(isolated_host_wins.then(|| {
             ServerMoved {
                 subject: server.subject(),
-                to: here.clone(),
+                to: isolated_pool.clone(),
                 mac_held_by: None,
             }
             .into()
         }));
-        let left = LeftoverKind::Diverged(
+        let left_behind = LeftoverKind::Diverged(
             epoch,
             RecoveryPointId::new(self.unique_bytes(b"left behind")),
         );
         events.extend(self.mark_for_removal(
             None,
             vec![leftover_in(
-                if wins { &server.place } else { &here },
+                if isolated_host_wins {
+                    &server.place
+                } else {
+                    &isolated_pool
+                },
                 id,
-                left,
+                left_behind,
             )],
         ));
         Some(events)
@@ -105,29 +110,30 @@ impl Rules<'_> {
         &self,
         id: ServerId,
         pool: String,
-        reported: ServerSpec,
+        reported_spec: ServerSpec,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let compute = self.compute;
         (compute.server(id).is_none() && !compute.knows_volume_at(id, host)).then_some(())?;
-        let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
+        let isolated_pool =
+            Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let mut events = Vec::new();
         if compute.granted_to(id).is_none() {
             events.push(
                 ServerRemembered {
                     server: id,
-                    profile: self.checked_foreign_spec(&reported, SYSTEM).ok()?,
+                    profile: self.checked_foreign_spec(&reported_spec, SYSTEM).ok()?,
                 }
                 .into(),
             );
         }
         let point = RecoveryPointId::new(self.unique_bytes(b"left behind"));
-        let left = leftover_in(
-            &here,
+        let leftover = leftover_in(
+            &isolated_pool,
             id,
             LeftoverKind::Diverged(compute.epoch_of_deleted(id), point),
         );
-        Some([events, self.mark_for_removal(None, vec![left])].concat())
+        Some([events, self.mark_for_removal(None, vec![leftover])].concat())
     }
 }
 

@@ -77,10 +77,10 @@ impl ScheduleState {
     /// The maximum age of a recovery point for an automatic failover: the configured one, or else
     /// two replication cycles plus an hour.
     pub fn max_age(&self, cycle_minutes: u16) -> Duration {
-        let usual = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
+        let default_age = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
         self.failover
             .max_age_seconds
-            .map_or(usual, |seconds| Duration::from_secs(seconds.into()))
+            .map_or(default_age, |seconds| Duration::from_secs(seconds.into()))
     }
 }
 
@@ -102,7 +102,7 @@ impl Server {
     fn has_failed_over_to(&self, host: HostId, since: Timestamp) -> bool {
         self.failovers
             .iter()
-            .any(|(at, tried)| *tried == host && since <= *at)
+            .any(|(at, tried_host)| *tried_host == host && since <= *at)
     }
 }
 
@@ -137,7 +137,7 @@ impl Compute {
                     || (outage == OutageReason::Uplink && task.changes_host())
                     || matches!(task.work, TaskKind::Takeover { .. } | TaskKind::Delete))
         };
-        let heard = self.silent.get(&server.place.host).copied();
+        let last_heard = self.silent.get(&server.place.host).copied();
         let booked = |host| self.booked_memory(host);
         (!self.open_tasks().any(is_busy)).then(|| {
             self.failover_after(
@@ -145,7 +145,7 @@ impl Compute {
                 Failure {
                     outage,
                     since,
-                    heard,
+                    heard: last_heard,
                     booked: &booked,
                     naming: &OnceCell::new(),
                 },
@@ -248,7 +248,7 @@ impl Compute {
     /// Until when a failover waits for a silent host, if all active hosts started after its last
     /// contact. After such a cold start, the host may only be slow to boot.
     pub fn awaited_until(&self, host: HostId) -> Option<Timestamp> {
-        let heard = self.silent.get(&host)?;
+        let last_heard = self.silent.get(&host)?;
         // Each host's process begins by setting its lease policy, so that time shows when it
         // started.
         let others = self
@@ -256,7 +256,8 @@ impl Compute {
             .iter()
             .filter(|(other, _)| !self.silent.contains_key(other));
         let first_start = others.map(|(_, leases)| leases.since).min()?;
-        (first_start.since(*heard) > SHORTEST_START).then(|| first_start.after(COLD_START_WAIT))
+        (first_start.since(*last_heard) > SHORTEST_START)
+            .then(|| first_start.after(COLD_START_WAIT))
     }
 
     fn reason_to_hold(
@@ -301,14 +302,14 @@ impl Compute {
             .fallen_silent()
             .iter()
             .filter(|(other, heard)| *other != host && at_once.contains(heard));
-        let silent = others.count() + usize::from(self.should_answer(host));
+        let silent_count = others.count() + usize::from(self.should_answer(host));
         #[cfg(bug = "failover_stampede")]
-        let silent = if log_format::planted::is_on("failover_stampede") {
+        let silent_count = if log_format::planted::is_on("failover_stampede") {
             0
         } else {
-            silent
+            silent_count
         };
-        silent >= 2 && self.leases.len() < 3 * silent
+        silent_count >= 2 && self.leases.len() < 3 * silent_count
     }
 
     /// Chooses the recovery point for a failover. Each candidate comes with the maximum age that
@@ -335,29 +336,30 @@ impl Compute {
         let (newest, limit) = *points.last().ok_or(FailoverHold::Outdated)?;
         // The server may have written until its host fell silent, or until its long lease ended.
         let leases = self.leases_of(server.place.host);
-        let end = match leases.long_lease() {
+        let writes_ended_at = match leases.long_lease() {
             _ if self.is_armed(server.id) => since,
             Duration::ZERO => since,
-            long => leases.since.after(long),
+            long_lease => leases.since.after(long_lease),
         };
         // Fencing by the gateway may have kept the server on the network for days after that.
-        let end = end.max(self.unanswered_since(server.id).unwrap_or(end));
+        let writes_ended_at =
+            writes_ended_at.max(self.unanswered_since(server.id).unwrap_or(writes_ended_at));
         #[cfg(bug = "failover_from_old_point")]
-        let end = if log_format::planted::is_on("failover_from_old_point") {
+        let writes_ended_at = if log_format::planted::is_on("failover_from_old_point") {
             Timestamp::ZERO
         } else {
-            end
+            writes_ended_at
         };
-        points.retain(|(point, limit)| end.since(point.taken_at) <= *limit);
+        points.retain(|(point, limit)| writes_ended_at.since(point.taken_at) <= *limit);
         if points.is_empty() {
             return Err(FailoverHold::TooOld {
-                age: end.since(newest.taken_at),
+                age: writes_ended_at.since(newest.taken_at),
                 limit,
             });
         }
         let has_failed = |host| server.has_failed_over_to(host, since);
-        let with_room = points.into_iter().rev().map(|(point, _)| point);
-        with_room
+        let newest_first = points.into_iter().rev().map(|(point, _)| point);
+        newest_first
             .filter(|point| {
                 self.has_room_beside(&point.place, &server.profile, booked(point.place.host))
             })
@@ -384,8 +386,8 @@ impl Compute {
         points.last().ok_or(FailoverHold::NoTarget)?;
         points.retain(|(point, _)| !self.would_be_cut_off(server, point.place.host));
         points.last().ok_or(FailoverHold::AddressStays)?;
-        let with_room = points.into_iter().rev().map(|(point, _)| point);
-        with_room
+        let newest_first = points.into_iter().rev().map(|(point, _)| point);
+        newest_first
             .filter(|point| self.has_room(&point.place, &server.profile))
             .min_by_key(|point| server.has_failed_over_to(point.place.host, since))
             .ok_or(FailoverHold::NoRoom)
@@ -404,16 +406,17 @@ impl Compute {
             booked,
             ..
         } = failure;
-        let mut all = Vec::from_iter(
+        let mut candidates = Vec::from_iter(
             self.sharing_hosts(server)
                 .filter(|recovery| self.could_take_over(server, *recovery)),
         );
-        all.retain(|recovery| outage != OutageReason::Uplink || !self.is_draining(recovery.host));
-        all.retain(|recovery| self.could_probe_server(server, recovery.host));
-        all.last().ok_or(FailoverHold::NoTarget)?;
-        all.retain(|recovery| !self.would_be_cut_off(server, recovery.host));
-        all.last().ok_or(FailoverHold::AddressStays)?;
-        all.retain(|recovery| {
+        candidates
+            .retain(|recovery| outage != OutageReason::Uplink || !self.is_draining(recovery.host));
+        candidates.retain(|recovery| self.could_probe_server(server, recovery.host));
+        candidates.last().ok_or(FailoverHold::NoTarget)?;
+        candidates.retain(|recovery| !self.would_be_cut_off(server, recovery.host));
+        candidates.last().ok_or(FailoverHold::AddressStays)?;
+        candidates.retain(|recovery| {
             self.has_room_beside(&recovery.place(), &server.profile, booked(recovery.host))
         });
         let host_of = |other: &Server| {
@@ -422,7 +425,7 @@ impl Compute {
                 .unwrap_or(&other.place)
                 .host
         };
-        let naming = failure.naming.get_or_init(|| {
+        let servers_with_affinity = failure.naming.get_or_init(|| {
             let names_others = |server: &&Server| {
                 !(server.profile.apart_from().is_empty()
                     && server.profile.together_with().is_empty())
@@ -432,14 +435,14 @@ impl Compute {
                 .map(|server| server.id)
                 .collect()
         });
-        let hosts = |named: fn(&ServerSpec) -> &[ServerId]| {
+        let hosts = |affinity_of: fn(&ServerSpec) -> &[ServerId]| {
             let by_id = |id: &ServerId| self.server(*id);
-            let others = naming
+            let others = servers_with_affinity
                 .iter()
                 .filter_map(by_id)
-                .filter(|other| named(&other.profile).contains(&server.id));
+                .filter(|other| affinity_of(&other.profile).contains(&server.id));
             Vec::from_iter(
-                named(&server.profile)
+                affinity_of(&server.profile)
                     .iter()
                     .filter_map(by_id)
                     .chain(others)
@@ -449,26 +452,33 @@ impl Compute {
         let apart = hosts(ServerSpec::apart_from);
         let together = hosts(ServerSpec::together_with);
         let rank = |&Recovery { host, .. }: &Recovery<'_>| {
-            let misfit = (
+            let drawbacks = (
                 self.is_draining(host),
                 apart.contains(&host),
                 !together.contains(&host),
             );
-            (server.has_failed_over_to(host, since), misfit, booked(host))
+            (
+                server.has_failed_over_to(host, since),
+                drawbacks,
+                booked(host),
+            )
         };
-        all.into_iter().min_by_key(rank).ok_or(FailoverHold::NoRoom)
+        candidates
+            .into_iter()
+            .min_by_key(rank)
+            .ok_or(FailoverHold::NoRoom)
     }
 
-    pub(super) fn could_take_over(&self, server: &Server, at: Recovery<'_>) -> bool {
+    pub(super) fn could_take_over(&self, server: &Server, recovery: Recovery<'_>) -> bool {
         self.usable_pool(
-            at.host,
+            recovery.host,
             Requirements {
-                pool: Some(at.pool),
+                pool: Some(recovery.pool),
                 ..Requirements::of(&server.profile)
             },
         )
         .is_some()
-            && !self.misses_claims_of(server, at.host)
+            && !self.misses_claims_of(server, recovery.host)
     }
 
     /// The place with the newest data at which a user could take a server over now. An outdated

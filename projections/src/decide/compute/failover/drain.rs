@@ -88,12 +88,13 @@ impl Compute {
                 None => DrainState::NoRoom,
             })
         };
-        let mut all = Vec::from_iter(
+        let mut progress = Vec::from_iter(
             self.servers()
                 .filter_map(|server| Some((server, state(server)?))),
         );
-        all.sort_by_key(|(server, _)| (Reverse(server.profile.priority()), &server.profile.name));
-        all
+        progress
+            .sort_by_key(|(server, _)| (Reverse(server.profile.priority()), &server.profile.name));
+        progress
     }
 
     /// Whether a move off a host was too far on to be cancelled when that host's drain ended.
@@ -191,11 +192,13 @@ impl Compute {
         else {
             return;
         };
-        let is_driven_on = self.is_draining(from);
-        let is_driven_off = is_driven_on || self.is_leaving_after_drain(from, id);
+        let is_source_draining = self.is_draining(from);
+        let is_moved_by_drain = is_source_draining || self.is_leaving_after_drain(from, id);
         for (host, drain) in &mut self.drains {
             let had_left = drain.moved.remove(&id).is_some();
-            if to != *host && ((*host == from && is_driven_off) || (had_left && is_driven_on)) {
+            if to != *host
+                && ((*host == from && is_moved_by_drain) || (had_left && is_source_draining))
+            {
                 drain.moved.insert(id, to);
             }
         }
@@ -224,7 +227,7 @@ impl Rules<'_> {
         deadline_seconds: u32,
     ) -> Decided {
         self.check_drain(host, deadline_seconds)?;
-        let is_news = self
+        let is_change = self
             .compute
             .drain_of(host)
             .is_some_and(|drain| drain.is_draining || !drain.moved.is_empty());
@@ -233,7 +236,7 @@ impl Rules<'_> {
             is_draining: false,
             deadline_seconds,
         };
-        Ok(if is_news {
+        Ok(if is_change {
             self.drain_events(set)
         } else {
             Vec::new()

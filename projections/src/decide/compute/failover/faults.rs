@@ -41,13 +41,13 @@ impl Compute {
     }
 
     /// The report that a host has a fault or no longer has it; `None` if the log is up to date.
-    pub fn fault_report(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
-        let is_news = self.fault_since(host, &fault).is_some() != is_there;
-        is_news.then(|| {
+    pub fn fault_report(&self, host: HostId, fault: HostFault, has_fault: bool) -> Option<Report> {
+        let is_change = self.fault_since(host, &fault).is_some() != has_fault;
+        is_change.then(|| {
             Report::Fault(FaultObserved {
                 host,
                 fault,
-                seconds: is_there.then_some(0),
+                seconds: has_fault.then_some(0),
             })
         })
     }
@@ -84,9 +84,9 @@ impl Compute {
     }
 
     /// Whether a host that is silent now still reached these networks after another had lost them.
-    fn had_uplink_after(&self, nics: &[Nic], lost: Timestamp) -> bool {
+    fn had_uplink_after(&self, nics: &[Nic], lost_at: Timestamp) -> bool {
         self.silent.iter().any(|(host, heard)| {
-            heard.since(lost) > REPORTS_APART
+            heard.since(lost_at) > REPORTS_APART
                 && self.capabilities_of(*host).is_ok()
                 && self.lost_uplink(*host, nics).is_none()
         })
@@ -116,7 +116,7 @@ impl Compute {
         })?;
         let advice = self
             .network(network)
-            .map(|known| self.uplink_advice(place.host, known));
+            .map(|network| self.uplink_advice(place.host, network));
         Some(
             format!(
                 "does not reach the network {network}; {}",
@@ -146,7 +146,7 @@ impl Compute {
     pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
         let failed = self
             .host(host)
-            .filter(|known| !known.is_answering && self.leases_of(host).policy.unplugs);
+            .filter(|engine_host| !engine_host.is_answering && self.leases_of(host).policy.unplugs);
         let stalled = || {
             if self.has_leases(host) {
                 self.fault_since(host, &HostFault::Stalled)
@@ -157,7 +157,7 @@ impl Compute {
         self.silent
             .get(&host)
             .copied()
-            .or(failed.map(|known| known.failed_at))
+            .or(failed.map(|engine_host| engine_host.failed_at))
             .or_else(stalled)
     }
 
@@ -205,9 +205,9 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn forget_uplinks(&mut self, network: &str) {
-        let is_its = |fault: &HostFault| matches!(fault, HostFault::Uplink(candidate) | HostFault::Route(candidate) if candidate.eq_ignore_ascii_case(network));
+        let is_of_network = |fault: &HostFault| matches!(fault, HostFault::Uplink(name) | HostFault::Route(name) if name.eq_ignore_ascii_case(network));
         for faults in self.faults.values_mut() {
-            faults.retain(|fault, _| !is_its(fault));
+            faults.retain(|fault, _| !is_of_network(fault));
         }
     }
 }
@@ -243,10 +243,10 @@ impl Rules<'_> {
                 })
                 .is_some(),
         };
-        let is_news = match compute.fault_since(host, &observed.fault) {
+        let is_change = match compute.fault_since(host, &observed.fault) {
             Some(_) => observed.seconds.is_none(),
             None => observed.seconds.is_some() && exists,
         };
-        is_news.then(|| vec![observed.into()])
+        is_change.then(|| vec![observed.into()])
     }
 }

@@ -50,7 +50,9 @@ impl<'a> Survival<'a> {
     /// The place from which the server would be recovered.
     pub const fn recovery(self) -> Option<Recovery<'a>> {
         match self {
-            Self::FailsOver(at) | Self::NeedsPerson(at, _) | Self::SwitchedOff(at) => Some(at),
+            Self::FailsOver(recovery)
+            | Self::NeedsPerson(recovery, _)
+            | Self::SwitchedOff(recovery) => Some(recovery),
             Self::NoReplica => None,
         }
     }
@@ -70,8 +72,8 @@ impl Compute {
                 .map(|host_id| (host_id, self.booked_memory(host_id))),
         );
         let since = self.down_since(host).unwrap_or(now);
-        let mut fates = Vec::new();
-        let naming = OnceCell::new();
+        let mut outcomes = Vec::new();
+        let servers_with_affinity = OnceCell::new();
         for server in self
             .servers_by_priority(host)
             .into_iter()
@@ -83,7 +85,7 @@ impl Compute {
                 since,
                 heard: Some(since),
                 booked: &booked,
-                naming: &naming,
+                naming: &servers_with_affinity,
             };
             let usable = self
                 .recoveries(server)
@@ -104,8 +106,8 @@ impl Compute {
             if let Survival::FailsOver(at) = outcome {
                 *memory.entry(at.host).or_default() += server.profile.memory_bytes;
             }
-            fates.push((server, outcome));
+            outcomes.push((server, outcome));
         }
-        fates
+        outcomes
     }
 }

@@ -65,12 +65,12 @@ impl Compute {
     /// Whether a network has a gateway that could fence its servers: one that is neither a host nor
     /// a guest.
     pub fn has_single_gateway(&self, network: &ServerNetwork) -> bool {
-        let known = self
+        let fencing_state = self
             .fencing
             .networks
             .get(&network.name.to_ascii_lowercase());
         self.is_probed(network)
-            && known.is_none_or(|probed_network| {
+            && fencing_state.is_none_or(|probed_network| {
                 probed_network.paths.values().all(|path| !path.is_gateway)
             })
     }
@@ -82,9 +82,10 @@ impl Compute {
     ) -> impl Iterator<Item = &ServerNetwork> {
         let is_due = self.has(Feature::ChosenSettings);
         self.networks.iter().filter_map(move |(key, network)| {
-            let known = self.fencing.networks.get(key);
-            let is_settled =
-                known.is_some_and(|known| known.is_chosen || known.fence == NetworkFence::Gateway);
+            let fencing_state = self.fencing.networks.get(key);
+            let is_settled = fencing_state.is_some_and(|fencing_state| {
+                fencing_state.is_chosen || fencing_state.fence == NetworkFence::Gateway
+            });
             (is_due && !is_settled).then_some(network)
         })
     }
@@ -123,7 +124,7 @@ impl Compute {
 
     /// Why its gateway should not fence a server.
     pub fn fence_gap(&self, server: &Server) -> Option<FenceGap> {
-        let first = server
+        let primary_network = server
             .profile
             .addresses()
             .next()
@@ -135,8 +136,8 @@ impl Compute {
         let is_switched = || {
             self.forwards_of(server.id).is_none() && self.networks_of(&server.profile).all(is_plain)
         };
-        let Some(network) =
-            first.filter(|server_network| self.has_single_gateway(server_network) && is_switched())
+        let Some(network) = primary_network
+            .filter(|server_network| self.has_single_gateway(server_network) && is_switched())
         else {
             return Some(FenceGap::NoSingleGateway);
         };
@@ -184,7 +185,7 @@ impl Compute {
             self.open_tasks()
                 .any(|task| task.server() == Some(server.id) && task.changes_host())
         };
-        let first = server
+        let primary_address = server
             .profile
             .addresses()
             .next()
@@ -195,7 +196,7 @@ impl Compute {
             Some(fence) if fence.stage == FenceStage::Disarming => None,
             // A server that was just taken over has no standby until its first copy, and must keep
             // its fence meanwhile.
-            Some(fence) => (first != Some((&fence.network, fence.address))
+            Some(fence) => (primary_address != Some((&fence.network, fence.address))
                 || self
                     .fence_gap(server)
                     .is_some_and(|gap| gap != FenceGap::Untested))
@@ -228,13 +229,13 @@ impl Compute {
     /// Whether a server answers its standbys' probes, and since when. An answer to one standby
     /// outweighs silence towards the others.
     pub fn answer_of(&self, server: ServerId) -> Option<(bool, Timestamp)> {
-        let all = self
+        let answers = self
             .fencing
             .answers
             .get(&server)?
             .iter()
             .filter(|(host, _)| !self.is_away(**host));
-        all.map(|(_, answer)| *answer).max()
+        answers.map(|(_, answer)| *answer).max()
     }
 
     /// Whether a server is known to answer on its guest network.
@@ -323,12 +324,13 @@ impl Rules<'_> {
         };
         // The first choice is recorded even if it changes nothing, so that an upgrade does not
         // override it.
-        let known = compute
+        let fencing_state = compute
             .fencing
             .networks
             .get(&network.name.to_ascii_lowercase());
-        let is_news = known.is_none_or(|network| !network.is_chosen || network.fence != fence);
-        Ok(Vec::from_iter(is_news.then(|| set.into())))
+        let is_change =
+            fencing_state.is_none_or(|network| !network.is_chosen || network.fence != fence);
+        Ok(Vec::from_iter(is_change.then(|| set.into())))
     }
 
     /// Gives older networks the fence of a new network. As on a new network, a server keeps the
@@ -360,7 +362,7 @@ impl Rules<'_> {
                 .fence_key()
                 .is_none()
                 .then(|| vec![FenceKeySet { key }.into()]),
-            FencingReport::Paths(found) => Some(self.record_paths(found)),
+            FencingReport::Paths(paths) => Some(self.record_paths(paths)),
             FencingReport::Staged(servers) => Some(self.complete_stages(&servers)),
             FencingReport::Asked(answers) => Some(self.record_answers(&answers)),
             FencingReport::RanAlone {
@@ -404,25 +406,25 @@ impl Rules<'_> {
     fn record_answers(&self, answers: &[(ServerId, HostId, Option<bool>)]) -> Vec<Event> {
         let host = self.command.origin.host;
         let compute = self.compute;
-        let is_news = |(id, holder, answer): &&(ServerId, HostId, Option<bool>)| {
-            let known = compute
+        let is_change = |(id, holder, answer): &&(ServerId, HostId, Option<bool>)| {
+            let recorded_answer = compute
                 .fencing
                 .answers
                 .get(id)
-                .and_then(|all| all.get(&host))
+                .and_then(|entries| entries.get(&host))
                 .map(|entry| entry.0);
-            let is_there = compute
+            let is_on_holder = compute
                 .server(*id)
                 .is_some_and(|server| server.place.host == *holder && *holder != host);
-            known != *answer && is_there && compute.fence_of(*id).is_some()
+            recorded_answer != *answer && is_on_holder && compute.fence_of(*id).is_some()
         };
         let events = |answer| {
-            let all = answers
+            let entries = answers
                 .iter()
                 .take(FenceStageSet::MAX)
-                .filter(is_news)
+                .filter(is_change)
                 .filter(|entry| entry.2 == answer);
-            let servers = Vec::from_iter(all.map(|entry| entry.0));
+            let servers = Vec::from_iter(entries.map(|entry| entry.0));
             (!servers.is_empty()).then(|| {
                 ServersAsked {
                     host,
@@ -439,16 +441,17 @@ impl Rules<'_> {
     }
 }
 
-fn stage_events(next: &[(ServerId, FenceStage)]) -> Vec<Event> {
+fn stage_events(next_stages: &[(ServerId, FenceStage)]) -> Vec<Event> {
     let events = |stage| {
         let ids = Vec::from_iter(
-            next.iter()
+            next_stages
+                .iter()
                 .filter(|entry| entry.1 == stage)
                 .map(|entry| entry.0),
         );
-        Vec::from_iter(ids.chunks(FenceStageSet::MAX).map(|some| {
+        Vec::from_iter(ids.chunks(FenceStageSet::MAX).map(|chunk| {
             FenceStageSet {
-                servers: some.to_vec(),
+                servers: chunk.to_vec(),
                 stage,
             }
             .into()

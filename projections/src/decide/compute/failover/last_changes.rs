@@ -56,10 +56,10 @@ impl Rules<'_> {
         if log_format::planted::is_on("takeover_drops_changes") {
             return None;
         }
-        let sends = self.compute.has(Feature::NewerDataWins)
+        let can_send = self.compute.has(Feature::NewerDataWins)
             && !self.compute.is_shared(from)
             && self.can_send_from(from);
-        sends.then(|| {
+        can_send.then(|| {
             TaskPlanned {
                 task: self.new_task_id(),
                 steps: STEPS.to_vec(),

@@ -28,11 +28,11 @@ const CLAIMS_TIMEOUT: Duration = Duration::from_secs(40);
 impl Compute {
     /// A host's lease policy. A host that has set none stops its servers when their leases end.
     pub fn leases_of(&self, host: HostId) -> HostLeases {
-        let none = HostLeases {
+        let unset = HostLeases {
             policy: LeasePolicy::default(),
             since: Timestamp::ZERO,
         };
-        self.leases.get(&host).copied().unwrap_or(none)
+        self.leases.get(&host).copied().unwrap_or(unset)
     }
 
     /// Whether a host is silent, or has announced its stop.
@@ -86,11 +86,11 @@ impl Compute {
         let moves = self
             .open_tasks()
             .filter(|task| task.server() == Some(server.id) && task.at.host != server.place.host);
-        let left =
+        let former_hosts =
             moves.filter_map(|task| Some((task.at.host, self.purpose_at_former_host(task)?)));
         points
             .chain(copies)
-            .chain(left)
+            .chain(former_hosts)
             .filter_map(|(host, purpose)| {
                 if let SnapshotPurpose::Replica(schedule) = purpose {
                     Some((host, schedule.as_str()))
@@ -240,7 +240,7 @@ impl Compute {
         let silent = self
             .silent
             .get(&server.place.host)
-            .map(|heard| heard.after(self.wait_after_renewal(server)));
+            .map(|last_heard| last_heard.after(self.wait_after_renewal(server)));
         stopped.max(silent)
     }
 
@@ -332,20 +332,20 @@ impl Rules<'_> {
         &self,
         servers: &[(ServerId, Timestamp)],
     ) -> Vec<Event> {
-        let named = |(id, at): &(ServerId, Timestamp)| {
+        let server_with_waiver = |(id, at): &(ServerId, Timestamp)| {
             self.server_of_reporter(*id)
                 .filter(|server| server.waived_at == Some(*at))
         };
-        waiver_events(servers.iter().filter_map(named), false)
+        waiver_events(servers.iter().filter_map(server_with_waiver), false)
     }
 }
 
 fn waiver_events<'a>(servers: impl Iterator<Item = &'a Server>, is_waived: bool) -> Vec<Event> {
     let ids = Vec::from_iter(servers.map(|server| server.id));
     ids.chunks(LeasesWaived::MAX)
-        .map(|some| {
+        .map(|chunk| {
             LeasesWaived {
-                servers: some.to_vec(),
+                servers: chunk.to_vec(),
                 is_waived,
             }
             .into()

@@ -42,12 +42,12 @@ impl Compute {
                 server.profile.name
             ));
         }
-        let is_there = |task: &&Task| {
+        let involves_host = |task: &&Task| {
             task.at.host == host || task.work.target().is_some_and(|to| to.host == host)
         };
         let task = self
             .open_tasks()
-            .filter(is_there)
+            .filter(involves_host)
             .find(|task| !task.is_replacing_volume())?;
         Some(format!(
             "its task {:.8} has yet to end; try again in a minute",
@@ -63,28 +63,29 @@ impl Compute {
         at: Timestamp,
     ) {
         let &HostReplaced { former, host } = event;
-        let had = self
+        let former_pools = self
             .host(former)
             .map(|known| known.capabilities.pools.clone())
             .unwrap_or_default();
-        let (shared, mut local): (Vec<_>, Vec<_>) = had
+        let (shared, mut local): (Vec<_>, Vec<_>) = former_pools
             .into_iter()
             .partition(|pool| pool.kind == StoreKind::Rbd);
         local.extend(self.awaited_pools.remove(&former).unwrap_or_default());
         if !local.is_empty() {
             self.awaited_pools.insert(host, local);
         }
-        let follow = |place: &mut PoolRef| {
-            let moves = place.host == former && shared.iter().all(|pool| pool.name != place.pool);
-            place.host = if moves { host } else { place.host };
-            moves
+        let transfer_place = |place: &mut PoolRef| {
+            let is_transferred =
+                place.host == former && shared.iter().all(|pool| pool.name != place.pool);
+            place.host = if is_transferred { host } else { place.host };
+            is_transferred
         };
-        let follow_id = |id: &mut HostId| *id = if *id == former { host } else { *id };
+        let transfer_host_id = |id: &mut HostId| *id = if *id == former { host } else { *id };
         for server in self.servers.values_mut() {
             if let Some(place) = &mut server.former_place {
-                follow(place);
+                transfer_place(place);
             }
-            if follow(&mut server.place) {
+            if transfer_place(&mut server.place) {
                 server.generation += 1;
                 server.is_reconciled = false;
                 server.condition = (Condition::Stopped(None), at);
@@ -93,29 +94,29 @@ impl Compute {
             }
         }
         for point in self.points.values_mut().flatten() {
-            follow(&mut point.place);
+            transfer_place(&mut point.place);
             if let SnapshotPurpose::Base(target) = &mut point.purpose {
-                follow(target);
+                transfer_place(target);
             }
         }
         for task in self.tasks.values_mut().filter(|task| task.end.is_none()) {
-            follow(&mut task.at);
+            transfer_place(&mut task.at);
             if let TaskKind::Rollback { from, .. } = &mut task.work {
-                follow(from);
+                transfer_place(from);
             }
         }
         for plan in self.plans.values_mut() {
             for target in plan.copied_to.values_mut() {
-                follow_id(target);
+                transfer_host_id(target);
             }
             if let Destination::Host(target, _) = &mut plan.schedule.destination {
-                follow_id(target);
+                transfer_host_id(target);
             }
         }
         // The reinstalled host must stop and snapshot a volume before it wipes it.
-        let followed = |(mut leftover, task): (Leftover, _)| {
+        let transfer_leftover = |(mut leftover, task): (Leftover, _)| {
             if let (true, LeftoverKind::Volume(epoch)) =
-                (follow(&mut leftover.place), leftover.remains)
+                (transfer_place(&mut leftover.place), leftover.remains)
             {
                 let point = u128::from_be_bytes(leftover.server.get()) ^ u128::from(at.nanos());
                 leftover.remains =
@@ -125,19 +126,19 @@ impl Compute {
         };
         self.leftovers = std::mem::take(&mut self.leftovers)
             .into_iter()
-            .map(followed)
+            .map(transfer_leftover)
             .collect();
         for added in self.images.values_mut() {
             added.places = std::mem::take(&mut added.places)
                 .into_iter()
-                .map(|mut pool| (follow(&mut pool), pool).1)
+                .map(|mut pool| (transfer_place(&mut pool), pool).1)
                 .collect();
         }
         self.routines
             .spent
             .retain(|leftover| leftover.place.host != former);
         for dataset in self.datasets.values_mut() {
-            follow(&mut dataset.place);
+            transfer_place(&mut dataset.place);
         }
         for (_, place) in self
             .sites
@@ -145,17 +146,17 @@ impl Compute {
             .values_mut()
             .filter_map(|server| server.expected.as_mut())
         {
-            follow(place);
+            transfer_place(place);
         }
         self.change_forwards(
             |forwards| forwards.host == Some(former),
-            |forwards| forwards.host.iter_mut().for_each(follow_id),
+            |forwards| forwards.host.iter_mut().for_each(transfer_host_id),
         );
         self.sites
             .by_name
             .values_mut()
             .filter_map(|state| receiver_of(&mut state.site.role))
-            .for_each(follow_id);
+            .for_each(transfer_host_id);
         self.follow_defaults();
     }
 
@@ -165,16 +166,16 @@ impl Compute {
         host: HostId,
         addresses: &[IpAddr],
     ) {
-        let is_there = |forwards: &Forwards| {
+        let uses_one_of_addresses = |forwards: &Forwards| {
             forwards.host.is_some() && addresses.contains(&forwards.outside.address)
         };
-        self.change_forwards(is_there, |forwards| forwards.host = Some(host));
+        self.change_forwards(uses_one_of_addresses, |forwards| forwards.host = Some(host));
     }
 
     /// Applies a host's new addresses. A container is given its new outside address, and the host
     /// confirms the change.
     pub(in crate::decide::compute) fn apply_renumbered(&mut self, event: &HostRenumbered) {
-        let new = |forwards: &Forwards| {
+        let new_address = |forwards: &Forwards| {
             let change = event
                 .changed
                 .iter()
@@ -186,9 +187,9 @@ impl Compute {
             }
         };
         let renumber = |forwards: &mut Forwards| {
-            forwards.outside.address = new(forwards).unwrap_or(forwards.outside.address)
+            forwards.outside.address = new_address(forwards).unwrap_or(forwards.outside.address)
         };
-        for id in self.change_forwards(|forwards| new(forwards).is_some(), renumber) {
+        for id in self.change_forwards(|forwards| new_address(forwards).is_some(), renumber) {
             if let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_on) {
                 server.generation += 1;
                 server.is_reconciled = false;
@@ -237,10 +238,10 @@ impl Rules<'_> {
         id: ServerId,
         epoch: Epoch,
     ) -> Vec<Event> {
-        let left = LeftoverKind::Diverged(
+        let leftover_kind = LeftoverKind::Diverged(
             epoch,
             RecoveryPointId::new(self.unique_bytes(b"left behind")),
         );
-        self.mark_for_removal(None, vec![leftover_in(place, id, left)])
+        self.mark_for_removal(None, vec![leftover_in(place, id, leftover_kind)])
     }
 }

@@ -42,7 +42,7 @@ impl Compute {
             )
         };
         let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
-        let is_only_there = |added: &&AddedImage| {
+        let is_only_on_host = |added: &&AddedImage| {
             added.places.iter().map(|place| place.host == host).min() == Some(true)
         };
         let sources = self.sites().filter(|state| {
@@ -63,7 +63,7 @@ impl Compute {
                 .filter(|dataset| dataset.place.host == host && !self.outlives_host(&dataset.name))
                 .collect(),
             schedules: self.plans().filter(is_target).collect(),
-            images: self.images().filter(is_only_there).collect(),
+            images: self.images().filter(is_only_on_host).collect(),
             sources: sources.map(|state| state.site.name.as_str()).collect(),
         }
     }
@@ -105,33 +105,33 @@ impl Compute {
         self.hosts
             .entry(host)
             .and_modify(|known| known.is_answering = false);
-        let gone = self
+        let lost_with_host = self
             .leftovers
             .keys()
             .filter(|leftover| leftover.place.host == host && !self.is_in_shared_image(leftover));
-        for leftover in Vec::from_iter(gone.cloned()) {
+        for leftover in Vec::from_iter(lost_with_host.cloned()) {
             self.forget_leftover(&leftover);
         }
         self.pass_images_on();
         for bridges in self.bridges.values_mut() {
             bridges.states.remove(&host);
         }
-        let gone = self.points().filter(|point| self.goes_with(point, host));
-        for (server, id, place) in
-            Vec::from_iter(gone.map(|point| (point.server, point.id, point.place.clone())))
-        {
+        let lost_with_host = self.points().filter(|point| self.goes_with(point, host));
+        for (server, id, place) in Vec::from_iter(
+            lost_with_host.map(|point| (point.server, point.id, point.place.clone())),
+        ) {
             self.forget_points(server, |point| point.id == id && point.place == place);
         }
-        let homeless = self
+        let orphaned_datasets = self
             .datasets()
             .filter(|dataset| dataset.place.host == host && self.outlives_host(&dataset.name));
-        let new_places = homeless.filter_map(|dataset| {
+        let new_places = orphaned_datasets.filter_map(|dataset| {
             Some((dataset.name.clone(), self.other_pool_like(&dataset.place)?))
         });
         for (dataset, place) in Vec::from_iter(new_places) {
             self.datasets
                 .entry(dataset.clone())
-                .and_modify(|other_dataset| other_dataset.place = place);
+                .and_modify(|entry| entry.place = place);
             self.list_backups_at_dataset(&dataset);
         }
     }

@@ -35,17 +35,22 @@ impl<'a> Rules<'a> {
             .compute
             .in_like_pool(server, Requirements::with_capacity(&server.profile));
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
-        let in_pools = self
+        let points_in_pools = self
             .compute
             .points_of(id)
             .iter()
             .filter(|point| self.compute.repository_of(point).is_none());
-        let mut known = in_pools.rev().map(|point| &point.place).chain(former);
+        let mut known_places = points_in_pools
+            .rev()
+            .map(|point| &point.place)
+            .chain(former);
         let is_usable = |place: &&PoolRef| {
             place.host == to && self.compute.pool(place).is_some() && !self.compute.is_shared(place)
         };
         let pool = if needs.location.is_none() {
-            known.find(is_usable).map(|place| place.pool.as_str())
+            known_places
+                .find(is_usable)
+                .map(|place| place.pool.as_str())
         } else {
             None
         };
@@ -119,10 +124,10 @@ impl<'a> Rules<'a> {
 
     fn start_move(&self, server: &Server, to: PoolRef) -> Decided {
         // A user's newer command replaces a waiting move. The cluster's own moves do not.
-        let is_asked = self.actor() != Actor::System;
-        let gives_way =
-            |task: &Task| task.run().is_some() || (is_asked && task.is_move_awaiting_idle());
-        let mut events = self.end_tasks_or_refuse(server, gives_way)?;
+        let is_user_command = self.actor() != Actor::System;
+        let may_be_cancelled =
+            |task: &Task| task.run().is_some() || (is_user_command && task.is_move_awaiting_idle());
+        let mut events = self.end_tasks_or_refuse(server, may_be_cancelled)?;
         events.extend(self.start(
             Some(server.subject()),
             server.place.clone(),
@@ -202,7 +207,7 @@ impl<'a> Rules<'a> {
     fn end_tasks_for_takeover(&self, server: &Server, is_forced: bool) -> Decided {
         // A forced takeover replaces a takeover that is still waiting for the source's lease to
         // expire.
-        let gives_way = |task: &Task| match task.work {
+        let may_be_cancelled = |task: &Task| match task.work {
             TaskKind::Takeover { .. } => is_forced,
             TaskKind::Clone { original } => original == server.id,
             // Wait for a rollback on a host that answers, or the server could be left without a
@@ -224,7 +229,7 @@ impl<'a> Rules<'a> {
             | TaskKind::Delete
             | TaskKind::RestoreTest { .. } => false,
         };
-        self.end_tasks_or_refuse(server, gives_way)
+        self.end_tasks_or_refuse(server, may_be_cancelled)
     }
 
     /// Refuses a takeover during an update: the last changes would contain part of the update,
@@ -274,18 +279,18 @@ impl<'a> Rules<'a> {
         host: HostId,
         id: Option<RecoveryPointId>,
     ) -> Result<&'a RecoveryPoint, Refused> {
-        let mut there = self
+        let mut replicas_on_host = self
             .compute
             .replicas(server)
             .filter(|point| point.place.host == host);
-        there
+        replicas_on_host
             .rfind(|point| id.is_none_or(|id| point.id == id))
             .ok_or_else(|| {
                 let host = self.host_name(host);
                 let name = &server.profile.name;
-                let which = if id.is_some() { "no such" } else { "no" };
+                let negation = if id.is_some() { "no such" } else { "no" };
                 let detail = RefusalText::advised(
-                    format!("host {host} has {which} recovery point of {name}"),
+                    format!("host {host} has {negation} recovery point of {name}"),
                     format!("see `palisade server points {name}`"),
                 );
                 Refused::conflict("no_recovery_point", detail)
@@ -342,11 +347,11 @@ impl<'a> Rules<'a> {
     }
 
     /// Whether an open task makes a volume from this snapshot.
-    pub(in crate::decide::compute) fn is_used_by_open_task(&self, held: &RecoveryPoint) -> bool {
+    pub(in crate::decide::compute) fn is_used_by_open_task(&self, point: &RecoveryPoint) -> bool {
         let uses = |task: &Task| {
-            task.source_point() == Some(held.id)
-                || (task.label().is_some() && task.point() == held.id)
+            task.source_point() == Some(point.id)
+                || (task.label().is_some() && task.point() == point.id)
         };
-        !matches!(held.purpose, SnapshotPurpose::Base(_)) && self.compute.open_tasks().any(uses)
+        !matches!(point.purpose, SnapshotPurpose::Base(_)) && self.compute.open_tasks().any(uses)
     }
 }

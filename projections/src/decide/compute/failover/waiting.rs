@@ -57,14 +57,14 @@ impl Compute {
         task: &Task,
         code: ProblemCode,
     ) -> bool {
-        let has_come_between = |other: &Task| {
+        let is_later_failover = |other: &Task| {
             other.is_failover()
                 && other.server() == task.reads()
                 && task.started_at <= other.started_at
         };
         code == ProblemCode::Fenced
             && task.can_wait_for_failover()
-            && self.tasks().any(has_come_between)
+            && self.tasks().any(is_later_failover)
     }
 }
 

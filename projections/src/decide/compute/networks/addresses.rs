@@ -62,20 +62,21 @@ impl<'a> Rules<'a> {
         let mut after = server.profile.clone();
         // A customer may have chosen the NIC's MAC address, and must not bring it to a shared link.
         let may_bring_nic = self.owns_link(network);
-        let on_bridge = after
+        let nic_on_bridge = after
             .nics
             .iter()
             .find(|nic| self.is_on_bridge(nic, network))
             .map(|nic| nic.number);
-        let stays = after.nics.iter_mut().find_map(|nic| {
-            let may_stay = on_bridge.map_or(may_bring_nic && nic.addresses.len() == 1, |number| {
-                number == nic.number
-            });
+        let replaced_in_place = after.nics.iter_mut().find_map(|nic| {
+            let may_stay = nic_on_bridge
+                .map_or(may_bring_nic && nic.addresses.len() == 1, |number| {
+                    number == nic.number
+                });
             nic.addresses
                 .iter_mut()
                 .find(|address| address.address == old && may_stay)
         });
-        if let Some(address) = stays {
+        if let Some(address) = replaced_in_place {
             *address = self.choose_address(&server.profile, network, request.address)?;
         } else {
             after = spec_without_address(&after, old);
@@ -100,18 +101,22 @@ impl<'a> Rules<'a> {
         &self,
         server: &Server,
         request: &NicRequest,
-        usual: Option<&str>,
+        default_network: Option<&str>,
     ) -> Result<&ServerNetwork, Refused> {
-        let is_meant = |network: &&ServerNetwork| match (&request.network, request.address) {
+        let is_requested = |network: &&ServerNetwork| match (&request.network, request.address) {
             (Some(name), _) => name.eq_ignore_ascii_case(&network.name),
             (None, address) => address.is_some_and(|address| network.range.contains(&address)),
         };
         let current = self
             .compute
             .networks_of(&server.profile)
-            .find(is_meant)
+            .find(is_requested)
             .map(|network| network.name.as_str());
-        let network = self.network_for(request, &server.profile.customer, current.or(usual))?;
+        let network = self.network_for(
+            request,
+            &server.profile.customer,
+            current.or(default_network),
+        )?;
         let network = network.ok_or_else(|| {
             Refused::invalid(
                 "network",
@@ -125,8 +130,8 @@ impl<'a> Rules<'a> {
 
     fn address_change_events(&self, server: &Server, after: ServerSpec) -> Vec<Event> {
         let before = server.profile.clone();
-        let named = name_endpoints(&after, after.addresses_beyond(&before));
-        let unnamed = self.unname_endpoints(before.addresses_beyond(&after));
+        let naming_events = name_endpoints(&after, after.addresses_beyond(&before));
+        let unnaming_events = self.unname_endpoints(before.addresses_beyond(&after));
         [
             vec![
                 ServerChanged {
@@ -137,8 +142,8 @@ impl<'a> Rules<'a> {
                 }
                 .into(),
             ],
-            named,
-            unnamed,
+            naming_events,
+            unnaming_events,
         ]
         .concat()
     }

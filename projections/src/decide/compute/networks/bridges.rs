@@ -75,11 +75,11 @@ impl Compute {
 
     /// The hosts with an engine service that cannot plug a server into some network.
     pub fn hosts_without_a_bridge(&self) -> impl Iterator<Item = HostId> {
-        let lacks = |host: &HostId| {
+        let lacks_a_bridge = |host: &HostId| {
             self.networks()
                 .any(|network| self.bridge_trouble(network, *host).is_some())
         };
-        self.hosts.keys().copied().filter(lacks)
+        self.hosts.keys().copied().filter(lacks_a_bridge)
     }
 
     fn bridges_of(&self, network: &ServerNetwork) -> Option<&Bridges> {
@@ -98,11 +98,11 @@ impl Rules<'_> {
     /// classified, so a network also gets classified after a host that never reported is removed.
     pub(in crate::decide::compute) fn observe_bridges(
         &self,
-        seen: Vec<(ServerNetwork, BridgeState)>,
+        observed: Vec<(ServerNetwork, BridgeState)>,
     ) -> Vec<Event> {
         let host = self.command.origin.host;
         let mut events = Vec::new();
-        for (network, state) in seen.into_iter().take(Compute::MAX_BRIDGES_REPORTED) {
+        for (network, state) in observed.into_iter().take(Compute::MAX_BRIDGES_REPORTED) {
             // The network may have been added again with another bridge since the host made its
             // report.
             if self.compute.network(&network.name) != Some(&network) {
@@ -143,12 +143,12 @@ impl Rules<'_> {
         network: &ServerNetwork,
         states: &BTreeMap<HostId, BridgeState>,
     ) -> Option<bool> {
-        let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
+        let any_host_reports = |wanted: BridgeState| states.values().any(|state| *state == wanted);
         let has_vlan = self.compute.policy_of(network).vlan.is_some();
         if has_vlan
             || !network.range.contains(&network.gateway)
-            || any(BridgeState::Other)
-            || any(BridgeState::NotABridge)
+            || any_host_reports(BridgeState::Other)
+            || any_host_reports(BridgeState::NotABridge)
         {
             return Some(false);
         }
@@ -165,6 +165,8 @@ impl Rules<'_> {
             .filter(is_awaited)
             .all(|member| states.contains_key(&member.host));
         // A route to the range may lead to a bridge that an earlier version made on another host.
-        have_all_reported.then(|| any(BridgeState::Own) || !any(BridgeState::RangeReached))
+        have_all_reported.then(|| {
+            any_host_reports(BridgeState::Own) || !any_host_reports(BridgeState::RangeReached)
+        })
     }
 }

@@ -30,15 +30,15 @@ impl Server {
     /// Remembers the addresses that the new settings lack, until the host has applied them. Call
     /// this before the server gets these settings.
     pub(in crate::decide::compute) fn follow_addresses(&mut self, after: &ServerSpec) {
-        let all = |spec: &ServerSpec| {
+        let all_addresses = |spec: &ServerSpec| {
             Vec::from_iter(ip_addresses(spec).chain(spec.allowed_addresses().iter().copied()))
         };
-        let kept = all(after);
+        let new_addresses = all_addresses(after);
         let former = &mut self.former_addresses;
         if self.is_on || !matches!(self.condition.0, Condition::Stopped(_)) {
-            former.extend(all(&self.profile));
+            former.extend(all_addresses(&self.profile));
         }
-        former.retain(|address| !kept.contains(address));
+        former.retain(|address| !new_addresses.contains(address));
         former.drain(..former.len().saturating_sub(MAX_FORMER_ADDRESSES));
     }
 }
@@ -50,21 +50,21 @@ impl Compute {
         &'a self,
         server: &'a Server,
     ) -> impl Iterator<Item = AllowedAddress> {
-        let all = server
+        let addresses = server
             .profile
             .allowed_addresses()
             .iter()
             .chain(&server.former_addresses)
             .copied();
         #[cfg(bug = "allowed_address_given_away")]
-        let all = all.take(
+        let addresses = addresses.take(
             if log_format::planted::is_on("allowed_address_given_away") {
                 0
             } else {
                 usize::MAX
             },
         );
-        all.filter(|address| !self.covers_a_network(*address))
+        addresses.filter(|address| !self.covers_a_network(*address))
     }
 
     fn covers_a_network(&self, address: AllowedAddress) -> bool {
@@ -73,10 +73,10 @@ impl Compute {
 
     /// The allowed and former addresses of all servers within a network's range.
     pub(super) fn further_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
-        let all = self
+        let addresses = self
             .servers()
             .flat_map(|server| self.further_addresses(server));
-        let ranges = all.filter_map(|address| {
+        let ranges = addresses.filter_map(|address| {
             if let AllowedAddress::Range(range) = address {
                 Some(range)
             } else {
@@ -127,10 +127,10 @@ impl Rules<'_> {
         let is_new = |address: &&AllowedAddress| {
             before.is_none_or(|spec| !spec.allowed_addresses().contains(address))
         };
-        let mut new = after.allowed_addresses().iter().filter(is_new);
+        let mut added_addresses = after.allowed_addresses().iter().filter(is_new);
         let name = &before.unwrap_or(after).name;
-        let shared =
-            new.find_map(|address| Some((address, self.compute.other_holder(*address, name)?)));
+        let shared = added_addresses
+            .find_map(|address| Some((address, self.compute.other_holder(*address, name)?)));
         shared.map_or(Ok(()), |(address, holder)| {
             let holder = self.describe_server_for_caller(holder);
             let detail =

@@ -28,23 +28,24 @@ impl Compute {
     /// A network's name servers and NAT. A network on the administrator's bridge has no NAT, even
     /// if that was asked for before the hosts had found the bridge.
     pub fn services_of(&self, network: &ServerNetwork) -> NetworkServices {
-        let asked = self
+        let requested = self
             .services
             .get(&network.name.to_ascii_lowercase())
             .cloned()
             .unwrap_or_default();
         NetworkServices {
-            has_nat: asked.has_nat && self.is_own(network) != Some(false),
-            ..asked
+            has_nat: requested.has_nat && self.is_own(network) != Some(false),
+            ..requested
         }
     }
 
     /// The name servers of the first of a server's networks that has some.
     pub fn name_servers_of(&self, spec: &ServerSpec) -> Vec<IpAddr> {
-        let mut all = self
+        let mut per_network = self
             .networks_of(spec)
             .map(|network| self.services_of(network).name_servers);
-        all.find(|addresses| !addresses.is_empty())
+        per_network
+            .find(|addresses| !addresses.is_empty())
             .unwrap_or_default()
     }
 
@@ -54,19 +55,19 @@ impl Compute {
         let mut taken: BTreeSet<IpAddr> = self.addresses().chain(hosts.iter().copied()).collect();
         taken.extend(&self.retired);
         taken.extend(self.holders().map(|(address, _)| address));
-        let mut open: Vec<IpNet> = Vec::new();
+        let mut pending_ranges: Vec<IpNet> = Vec::new();
         for network in self.networks().filter(|network| network.has_decoys) {
             taken.extend([
                 network.gateway,
                 network.range.network(),
                 network.range.broadcast(),
             ]);
-            open.push(network.range);
+            pending_ranges.push(network.range);
         }
         let mut decoys = Vec::new();
         // The loop ends: each split lengthens a prefix, so a taken address causes at most 128
         // splits.
-        while let Some(range) = open.pop() {
+        while let Some(range) = pending_ranges.pop() {
             if taken
                 .range(range.network()..=range.broadcast())
                 .next()
@@ -74,7 +75,7 @@ impl Compute {
             {
                 decoys.push(range);
             } else if let Ok(halves) = range.subnets(range.prefix_len() + 1) {
-                open.extend(halves);
+                pending_ranges.extend(halves);
             }
         }
         decoys.sort();
@@ -137,9 +138,9 @@ impl<'a> Rules<'a> {
             ));
         }
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-        let has_form = bridge.starts_with(|first: char| first.is_ascii_alphabetic())
+        let is_well_formed = bridge.starts_with(|first: char| first.is_ascii_alphabetic())
             && bridge.chars().all(is_plain);
-        if !has_form || bridge.len() > MAX_BRIDGE_NAME_BYTES {
+        if !is_well_formed || bridge.len() > MAX_BRIDGE_NAME_BYTES {
             let advice = format!(
                 "is not the name of a bridge: up to {MAX_BRIDGE_NAME_BYTES} letters and digits, as in br0"
             );
@@ -185,18 +186,18 @@ impl<'a> Rules<'a> {
             has_decoys: change.has_decoys.unwrap_or(before.has_decoys),
             ..before.clone()
         };
-        let present = self.compute.services_of(before);
+        let current = self.compute.services_of(before);
         let services = NetworkServices {
-            name_servers: change.name_servers.unwrap_or(present.name_servers),
-            has_nat: change.has_nat.unwrap_or(present.has_nat),
+            name_servers: change.name_servers.unwrap_or(current.name_servers),
+            has_nat: change.has_nat.unwrap_or(current.has_nat),
         };
         let defined = (network != *before).then(|| NetworkDefined { network }.into());
-        let present = self.compute.policy_of(before);
+        let current = self.compute.policy_of(before);
         let policy = NetworkPolicy {
-            vlan: present.vlan,
-            give: policy.give.unwrap_or(present.give),
-            open_to: policy.open_to.unwrap_or(present.open_to),
-            reaches_console: policy.reaches_console.unwrap_or(present.reaches_console),
+            vlan: current.vlan,
+            give: policy.give.unwrap_or(current.give),
+            open_to: policy.open_to.unwrap_or(current.open_to),
+            reaches_console: policy.reaches_console.unwrap_or(current.reaches_console),
         };
         let is_routed = self.compute.routing_of(before).is_routed;
         let changes = [

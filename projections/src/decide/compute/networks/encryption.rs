@@ -79,10 +79,10 @@ impl Compute {
     /// The generation of keys that every host should reach. A host that rotates its keys makes the
     /// others follow.
     pub fn key_generation(&self) -> u32 {
-        let reached = self
+        let generations = self
             .tunnel_hosts()
             .filter_map(|host| self.encryption_of(host)?.generation());
-        reached.fold(self.routes.encryption.generation, u32::max)
+        generations.fold(self.routes.encryption.generation, u32::max)
     }
 
     /// The key slot by which one host sends to another; `None`: it sends in clear text.
@@ -91,9 +91,9 @@ impl Compute {
     }
 
     /// Whether a host's observed encryption state should be written to the log.
-    pub fn is_encryption_unrecorded(&self, host: HostId, seen: &HostEncryption) -> bool {
+    pub fn is_encryption_unrecorded(&self, host: HostId, observed: &HostEncryption) -> bool {
         self.has(Feature::EncryptedTunnels)
-            && self.encryption_of(host).cloned().unwrap_or_default() != *seen
+            && self.encryption_of(host).cloned().unwrap_or_default() != *observed
     }
 
     /// The hosts that have tunnels as soon as a network needs them.
@@ -116,24 +116,24 @@ impl Compute {
     }
 
     fn tunnel_state(&self, [one, other]: [HostId; 2]) -> TunnelState {
-        let ways = [(one, other), (other, one)];
+        let directions = [(one, other), (other, one)];
         let is_wanted = |(from, to): (HostId, HostId)| {
             self.encryption_of(from)
                 .is_some_and(|seen| seen.tunnels.iter().any(|end| end.peer == to))
         };
         if self.is_away(one) || self.is_away(other) {
             TunnelState::Unknown
-        } else if ways
+        } else if directions
             .into_iter()
             .any(|(from, to)| self.beyond_tunnels(from).any(|peer| peer == to))
         {
             TunnelState::Down
-        } else if ways
+        } else if directions
             .into_iter()
             .all(|(from, to)| self.key_slot_between(from, to).is_some())
         {
             TunnelState::Encrypted
-        } else if ways.into_iter().any(is_wanted) {
+        } else if directions.into_iter().any(is_wanted) {
             TunnelState::Exposed
         } else {
             TunnelState::Clear
@@ -192,7 +192,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn set_encryption(
         &self,
         encrypt: Option<Encrypt>,
-        rotates: bool,
+        rotate_keys: bool,
     ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
         allow(
@@ -204,7 +204,7 @@ impl Rules<'_> {
             encrypt: encrypt.unwrap_or(before.encrypt),
             ..before
         };
-        if rotates {
+        if rotate_keys {
             // Two generations, so that neither key slot keeps its key.
             set.generation = self.compute.key_generation().saturating_add(2);
         }
@@ -219,8 +219,8 @@ impl Rules<'_> {
         self.compute.host(host)?;
         let is_bounded = seen.keys.len() <= KeySlot::ALL.len()
             && seen.tunnels.len() <= self.compute.engine_hosts().count();
-        let is_news = is_bounded && self.compute.is_encryption_unrecorded(host, &seen);
-        is_news.then(|| vec![EncryptionObserved { host, seen }.into()])
+        let should_record = is_bounded && self.compute.is_encryption_unrecorded(host, &seen);
+        should_record.then(|| vec![EncryptionObserved { host, seen }.into()])
     }
 
     pub(in crate::decide::compute) fn require_encrypted_tunnels(
@@ -253,9 +253,9 @@ impl Rules<'_> {
         if compute.encrypts() == Encrypt::Never || !self.makes_tunnel(&events) {
             return Ok(events);
         }
-        let (what, remedy) = obstacle_text(obstacle);
+        let (obstacle_description, remedy) = obstacle_text(obstacle);
         let fault = format!(
-            "the tunnels of this network must be encrypted, but {} {what}",
+            "the tunnels of this network must be encrypted, but {} {obstacle_description}",
             self.host_name(host)
         );
         let remedy = format!(

@@ -205,10 +205,10 @@ impl Compute {
             .filter(|forwards| forwards.host.is_none())
             .and_then(|forwards| self.network_with(forwards.outside.address));
         let networks = self.networks_of(&server.profile).chain(outside);
-        let mut found =
+        let mut warnings =
             Vec::from_iter(networks.filter_map(|network| Some((warning(network)?, network))));
-        found.dedup();
-        found
+        warnings.dedup();
+        warnings
     }
 
     /// The other running servers that this one reaches in a cluster-internal network only while it
@@ -219,11 +219,11 @@ impl Compute {
         network: &'a ServerNetwork,
     ) -> impl Iterator<Item = &'a Server> {
         let is_local = self.is_own(network) == Some(true) && self.ends_at_each_host(network);
-        let all = is_local
+        let servers = is_local
             .then(|| self.servers_on(network))
             .into_iter()
             .flatten();
-        all.filter(|other| {
+        servers.filter(|other| {
             other.id != server.id && other.is_on && other.place.host == server.place.host
         })
     }
@@ -240,29 +240,29 @@ impl Compute {
         let has_fixed_route = |network: &ServerNetwork| {
             self.routing_of(network).is_routed && self.follows(network) == AddressFailover::No
         };
-        let is_forwarded_for_good = |forwards: &Forwards| match forwards.host {
+        let has_fixed_forwards = |forwards: &Forwards| match forwards.host {
             Some(host) => host == server.place.host,
             None => self
                 .network_with(forwards.outside.address)
                 .is_some_and(has_fixed_route),
         };
         // Phones reach a server in one of the hosts' private networks only through its forwards.
-        let mut direct = networks
+        let mut direct_networks = networks
             .iter()
             .filter(|network| self.routing_of(network).is_routed || self.awaits_bridge(network));
-        let has_way_in = server.forwards().is_some() || direct.clone().next().is_some();
-        has_way_in
-            && server.forwards().is_none_or(is_forwarded_for_good)
-            && direct.all(|network| has_fixed_route(network))
+        let is_reachable = server.forwards().is_some() || direct_networks.clone().next().is_some();
+        is_reachable
+            && server.forwards().is_none_or(has_fixed_forwards)
+            && direct_networks.all(|network| has_fixed_route(network))
     }
 
     /// Whether a failover to this host would leave the server's address or its neighbours behind.
     pub(in crate::decide::compute) fn would_be_cut_off(&self, server: &Server, to: HostId) -> bool {
         let stays = |other: &Server| self.recoveries(other).all(|recovery| recovery.host != to);
-        let mut parted = self
+        let mut host_local_networks = self
             .networks_of(&server.profile)
             .filter(|network| self.ends_at_each_host(network));
-        parted.any(|network| {
+        host_local_networks.any(|network| {
             self.awaits_bridge(network) || self.neighbours(server, network).any(stays)
         })
     }

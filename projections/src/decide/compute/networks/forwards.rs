@@ -74,9 +74,9 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let server = self.server_for_forwards(id)?;
         let name = &server.profile.name;
-        let known = self.compute.forwards_of(id);
+        let existing = self.compute.forwards_of(id);
         self.require_inside_address(server)?;
-        let (at, host) = match (known, at) {
+        let (at, host) = match (existing, at) {
             (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
                 let advice = RefusalText::advised(
                     format!(
@@ -87,11 +87,15 @@ impl<'a> Rules<'a> {
                 );
                 return Err(Refused::invalid("at", &other.to_string(), advice));
             }
-            (Some(known), _) if known.outside.forwards.contains(&forward) => return Ok(Vec::new()),
-            (Some(known), _) if known.outside.forwards.len() >= Reachability::MAX_FORWARDS => {
+            (Some(existing), _) if existing.outside.forwards.contains(&forward) => {
+                return Ok(Vec::new());
+            }
+            (Some(existing), _)
+                if existing.outside.forwards.len() >= Reachability::MAX_FORWARDS =>
+            {
                 return Err(Refused::Full("forwards", Reachability::MAX_FORWARDS));
             }
-            (Some(known), _) => (known.outside.address, known.host),
+            (Some(existing), _) => (existing.outside.address, existing.host),
             (None, Some(at)) => (at, self.host_of_outside(&server.profile, at)?),
             (None, None) => (
                 self.address_of_host(server.place.host)?,
@@ -132,7 +136,7 @@ impl<'a> Rules<'a> {
             return Ok(Vec::new());
         }
         let host = self.host_of_outside(&server.profile, at)?;
-        let set = |forward: &Forward| {
+        let forward_event = |forward: &Forward| {
             self.check_ports(*forward, host.is_some())?;
             self.check_free_ports(id, *forward, at)?;
             Ok(ForwardSet {
@@ -144,7 +148,12 @@ impl<'a> Rules<'a> {
             }
             .into())
         };
-        forwards.outside.forwards.iter().map(set).collect()
+        forwards
+            .outside
+            .forwards
+            .iter()
+            .map(forward_event)
+            .collect()
     }
 
     fn require_inside_address(&self, server: &Server) -> Result<(), Refused> {
@@ -260,14 +269,14 @@ impl<'a> Rules<'a> {
         }: Forward,
         is_at_host: bool,
     ) -> Result<(), Refused> {
-        let of_cluster = self
+        let cluster_ports = self
             .model
             .members()
             .filter_map(|member| Some((protocol, member.peer?.port())));
-        let taken = of_cluster
+        let reserved_port = cluster_ports
             .chain(HOST_PORTS)
             .find(|(other_protocol, port)| *other_protocol == protocol && ports.has(*port));
-        let end = if is_at_host {
+        let first_ephemeral_port = if is_at_host {
             FIRST_LOCAL_PORT
         } else {
             NAT_PORTS.first
@@ -277,14 +286,14 @@ impl<'a> Rules<'a> {
         } else if to_port == 0 || (to_port != ports.first && ports.first != ports.last) {
             let advice = "is for a single port, and from 1 to 65535; a range keeps its numbers, which SDP names";
             return Err(Refused::invalid("to_port", &to_port.to_string(), advice));
-        } else if let Some((_, port)) = taken {
+        } else if let Some((_, port)) = reserved_port {
             RefusalText::advised(
                 format!("cannot be forwarded, since the hosts use port {port}"),
                 "choose another, with --to-port",
             )
-        } else if end <= ports.last {
+        } else if first_ephemeral_port <= ports.last {
             format!(
-                "cannot be forwarded, since connections from that address take the ports from {end} on; stay below"
+                "cannot be forwarded, since connections from that address take the ports from {first_ephemeral_port} on; stay below"
             )
             .into()
         } else {

@@ -151,14 +151,14 @@ impl Compute {
 
     pub(in crate::decide::compute) fn run_hooks_again(
         &mut self,
-        is_meant: impl Fn(IpAddr, &Holder) -> bool,
+        is_affected: impl Fn(IpAddr, &Holder) -> bool,
     ) {
         let generation = self.revision();
         for (_, holder) in self
             .routes
             .holders
             .iter_mut()
-            .filter(|(address, other_holder)| is_meant(**address, other_holder))
+            .filter(|(address, holder)| is_affected(**address, holder))
         {
             holder.generation = generation;
             holder.hook = None;
@@ -166,27 +166,28 @@ impl Compute {
     }
 
     fn follow_server(&mut self, id: ServerId) {
-        let is_moved = |address: &&NicAddress| {
+        let is_movable = |address: &&NicAddress| {
             let routing = self
                 .routes
                 .networks
                 .get(&address.network.to_ascii_lowercase());
             routing.is_some_and(|routing| routing.is_routed || routing.on_move.is_some())
         };
-        let all = self
+        let addresses = self
             .server(id)
             .into_iter()
             .flat_map(|server| server.profile.addresses());
-        let movable = Vec::from_iter(all.filter(is_moved).map(|address| address.address));
+        let movable = Vec::from_iter(addresses.filter(is_movable).map(|address| address.address));
         let outside = self
             .forwards_of(id)
             .filter(|forwards| forwards.host.is_none())
             .map(|forwards| forwards.outside.address);
-        let held = self
+        let held_addresses = self
             .holders()
             .filter(|(_, holder)| holder.server == id)
             .map(|(address, _)| address);
-        for address in Vec::from_iter(held.chain(outside).chain(movable.iter().copied())) {
+        for address in Vec::from_iter(held_addresses.chain(outside).chain(movable.iter().copied()))
+        {
             let before = self.routes.holders.remove(&address);
             let is_elsewhere = |server: &Server| {
                 before
@@ -194,12 +195,12 @@ impl Compute {
                     .is_none_or(|before| before.host != server.place.host)
             };
             // The host may not know yet that its server has lost its forwards.
-            let last = before
+            let previous_server = before
                 .as_ref()
                 .and_then(|before| self.server(before.server));
-            let unconfirmed = last
+            let unconfirmed = previous_server
                 .filter(|server| !is_elsewhere(server) && may_run(server) && !server.is_reconciled);
-            let is_behind = |server: &&Server| {
+            let forwards_from_address = |server: &&Server| {
                 server
                     .forwards()
                     .is_some_and(|forwards| forwards.outside.address == address)
@@ -207,13 +208,16 @@ impl Compute {
             let chosen = match movable.contains(&address) {
                 true => self.server(id),
                 false if unconfirmed.is_some() => unconfirmed,
-                false => self.servers().filter(is_behind).min_by_key(|server| {
-                    (
-                        !may_run(server) || self.inside_address(server).is_none(),
-                        is_elsewhere(server),
-                        self.is_away(server.place.host),
-                    )
-                }),
+                false => self
+                    .servers()
+                    .filter(forwards_from_address)
+                    .min_by_key(|server| {
+                        (
+                            !may_run(server) || self.inside_address(server).is_none(),
+                            is_elsewhere(server),
+                            self.is_away(server.place.host),
+                        )
+                    }),
             };
             let Some(server) = chosen else { continue };
             let holder = match before.filter(|before| before.host == server.place.host) {

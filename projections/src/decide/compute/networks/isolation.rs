@@ -77,7 +77,7 @@ impl Compute {
                     || spec.nics.iter().any(|nic| nic.mac == mac)
             }
             Filtered::Address(address) => {
-                let covers = |one: &AllowedAddress| matches!(one, AllowedAddress::Range(range) if range.contains(&address));
+                let covers = |allowed_address: &AllowedAddress| matches!(allowed_address, AllowedAddress::Range(range) if range.contains(&address));
                 is_off || spec.has_address(address) || allowed.iter().any(covers)
             }
             Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => {
@@ -124,10 +124,10 @@ impl Rules<'_> {
                 .server(id)
                 .filter(|server| server.place.host == self.command.origin.host)?;
             packets.truncate(PacketsFiltered::MAX);
-            let is_news = self
-                .compute
-                .is_filter_report_unrecorded(id, &packets, self.now.log);
-            is_news.then(|| {
+            let should_record =
+                self.compute
+                    .is_filter_report_unrecorded(id, &packets, self.now.log);
+            should_record.then(|| {
                 PacketsFiltered {
                     subject: server.subject(),
                     packets,

@@ -25,14 +25,18 @@ impl Compute {
         let others = hosts
             .chain(named_addresses(endpoints, network.range))
             .chain([network.gateway]);
-        let of_sources = self.addresses_for_takeovers().map(|(_, address)| address);
-        let taken: BTreeSet<IpAddr> = self.addresses().chain(others).chain(of_sources).collect();
-        let whole = (network.range.network(), network.range.broadcast());
+        let takeover_addresses = self.addresses_for_takeovers().map(|(_, address)| address);
+        let taken: BTreeSet<IpAddr> = self
+            .addresses()
+            .chain(others)
+            .chain(takeover_addresses)
+            .collect();
+        let whole_range = (network.range.network(), network.range.broadcast());
         let ranges = self.further_ranges_in(network.range);
         let (first, last) = self
             .policy_of(network)
             .give
-            .map_or(whole, |give| (give.first, give.last));
+            .map_or(whole_range, |give| (give.first, give.last));
         let is_routed = self.routing_of(network).is_routed;
         let range_of = |address: &IpAddr| ranges.iter().find(|range| range.contains(address));
         // Skip a taken range as a whole: an IPv6 range is too large to iterate over.
@@ -48,21 +52,22 @@ impl Compute {
             });
         // Phones keep contacting the address of a deleted server, or of one that has yet to be
         // restored, so such addresses are assigned last.
-        let of_absent = self
+        let points_of_absent_servers = self
             .points()
             .filter(|point| self.server(point.server).is_none());
-        let awaited = BTreeSet::from_iter(
-            of_absent
+        let awaiting_restore = BTreeSet::from_iter(
+            points_of_absent_servers
                 .flat_map(|point| point.profile.addresses())
                 .map(|address| address.address),
         );
-        let is_unknown =
-            |address: &IpAddr| !self.retired.contains(address) && !awaited.contains(address);
+        let was_never_used = |address: &IpAddr| {
+            !self.retired.contains(address) && !awaiting_restore.contains(address)
+        };
         let first = free.next()?;
         [first]
             .into_iter()
             .chain(free)
-            .find(is_unknown)
+            .find(was_never_used)
             .or(Some(first))
     }
 }
@@ -206,7 +211,7 @@ impl Rules<'_> {
         request: &NicRequest,
     ) -> Result<(), Refused> {
         let is_own = self.is_provider() || self.rights.reaches(&network.customer);
-        let what = match request {
+        let restricted_kind = match request {
             NicRequest {
                 address: Some(_), ..
             } if !is_own => "addresses",
@@ -214,7 +219,7 @@ impl Rules<'_> {
             NicRequest { .. } => return Ok(()),
         };
         Err(Refused::Forbidden(format!(
-            "the network {} is shared, so only the provider chooses {what} there; leave it out",
+            "the network {} is shared, so only the provider chooses {restricted_kind} there; leave it out",
             network.name
         )))
     }
@@ -290,17 +295,17 @@ impl Rules<'_> {
         let Some(network) = self.network_for(request, &old.customer, Some(&first.network))? else {
             return Ok(spec);
         };
-        let kept = reuse(&spec, primary, first, network);
+        let reused = reuse(&spec, primary, first, network);
         let chosen = NicRequest {
             network: None,
             address: request
                 .address
-                .filter(|address| Some(*address) != kept.address),
-            mac: request.mac.filter(|mac| Some(*mac) != kept.mac),
+                .filter(|address| Some(*address) != reused.address),
+            mac: request.mac.filter(|mac| Some(*mac) != reused.mac),
         };
         self.check_choice(network, &chosen)?;
-        let address = request.address.or(kept.address);
-        let mac = request.mac.or(kept.mac);
+        let address = request.address.or(reused.address);
+        let mac = request.mac.or(reused.mac);
         self.give_address(
             &mut spec,
             network,
@@ -313,11 +318,13 @@ impl Rules<'_> {
         )?;
         // A copy whose primary NIC was put on another bridge drops that NIC's other addresses, so
         // that it cannot reach the old bridge.
-        let has_left = self
+        let has_left_bridge = self
             .compute
             .network(&first.network)
             .is_some_and(|old| !self.compute.share_link(old, network));
-        for (nic, address) in former.filter(|(nic, _)| !has_left || nic.number != primary.number) {
+        for (nic, address) in
+            former.filter(|(nic, _)| !has_left_bridge || nic.number != primary.number)
+        {
             if let Some(network) = self.former_network(&address.network, &old.customer) {
                 let request = reuse(&spec, nic, address, network);
                 self.give_address(&mut spec, network, &request, nic.number)?;
@@ -344,13 +351,16 @@ impl Rules<'_> {
         &self,
         request: &NicRequest,
         customer: &str,
-        usual: Option<&str>,
+        default_network: Option<&str>,
     ) -> Result<Option<&ServerNetwork>, Refused> {
-        let usual = usual.and_then(|name| self.former_network(name, customer));
+        let default_network = default_network.and_then(|name| self.former_network(name, customer));
         let may_use = |network: &&ServerNetwork| {
             let is_shared = network.customer == SYSTEM && self.rights.reaches(SYSTEM);
             let is_offered = self.compute.is_offered(network, customer);
-            network.customer == customer || is_shared || is_offered || Some(*network) == usual
+            network.customer == customer
+                || is_shared
+                || is_offered
+                || Some(*network) == default_network
         };
         if let Some(name) = &request.network {
             let network = self.compute.network(name).filter(may_use);
@@ -374,20 +384,20 @@ impl Rules<'_> {
                 .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice));
         }
         // A customer's own network comes first, then the one that is offered to the customer.
-        let only = |is_meant: &dyn Fn(&&ServerNetwork) -> bool| {
-            let mut meant = self.compute.networks().filter(is_meant);
-            meant
+        let sole_network = |is_match: &dyn Fn(&&ServerNetwork) -> bool| {
+            let mut matching = self.compute.networks().filter(is_match);
+            matching
                 .next()
-                .map(|first| meant.next().is_none().then_some(first))
+                .map(|first| matching.next().is_none().then_some(first))
         };
-        let preferred = only(&|network| network.customer == customer)
-            .or_else(|| only(&|network| self.compute.is_offered(network, customer)));
-        let usual = if customer == SYSTEM {
-            usual
+        let preferred = sole_network(&|network| network.customer == customer)
+            .or_else(|| sole_network(&|network| self.compute.is_offered(network, customer)));
+        let default_network = if customer == SYSTEM {
+            default_network
         } else {
-            usual.or(preferred.flatten())
+            default_network.or(preferred.flatten())
         };
-        match (usual, usable.next(), usable.next(), request.mac) {
+        match (default_network, usable.next(), usable.next(), request.mac) {
             (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),
             (None, Some(one), Some(other), _) => {
                 let advice = format!(
@@ -493,7 +503,7 @@ impl Rules<'_> {
 
     /// A free, locally administered MAC address. With 40 random bits, the first attempt almost
     /// always succeeds.
-    pub(in crate::decide::compute) fn new_mac(&self, beside: &[Nic]) -> Mac {
+    pub(in crate::decide::compute) fn new_mac(&self, own_nics: &[Nic]) -> Mac {
         let attempts = (0..=u8::MAX).map(|attempt| {
             let [a, b, c, d, e, ..] = self.unique_bytes(&[b'm', attempt]);
             Mac([2, a, b, c, d, e])
@@ -501,7 +511,7 @@ impl Rules<'_> {
         attempts
             .into_iter()
             .find(|mac| {
-                self.compute.holder_of(*mac).is_none() && beside.iter().all(|nic| nic.mac != *mac)
+                self.compute.holder_of(*mac).is_none() && own_nics.iter().all(|nic| nic.mac != *mac)
             })
             .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
     }
@@ -515,9 +525,9 @@ impl Rules<'_> {
     }
 }
 
-fn limit_reached_error(spec: &ServerSpec, what: &str, most: usize) -> Refused {
+fn limit_reached_error(spec: &ServerSpec, noun: &str, limit: usize) -> Refused {
     let detail = format!(
-        "{} has {most} {what}, which is the limit; remove an address first",
+        "{} has {limit} {noun}, which is the limit; remove an address first",
         spec.name
     );
     Refused::conflict("list_full", detail)

@@ -130,10 +130,12 @@ impl Compute {
                 .servers_on(network)
                 .any(|server| server.place.host == host),
         };
-        let is_elsewhere = |(peer, its): (&HostId, &GuestPath)| {
-            its.gateway.is_some_and(|mac| Some(mac) != path.gateway)
+        let is_peer_in_other_subnet = |(peer, peer_path): (&HostId, &GuestPath)| {
+            peer_path
+                .gateway
+                .is_some_and(|mac| Some(mac) != path.gateway)
                 && self.hears(host, *peer, &network.name) == Some(false)
-                && is_inside(*peer, its)
+                && is_inside(*peer, peer_path)
         };
         match (path.filter, path.gateway) {
             (Some(filter), _) => Some(PathTrouble::Filtered(filter)),
@@ -141,8 +143,9 @@ impl Compute {
                 let fault = self.fault_since(host, &HostFault::Uplink(network.name.clone()));
                 (known.has_answered && fault.is_some()).then_some(PathTrouble::GatewaySilent)
             }
-            (None, Some(_)) => (known.paths.iter().any(is_elsewhere) && !is_inside(host, path))
-                .then_some(PathTrouble::OtherSubnet),
+            (None, Some(_)) => (known.paths.iter().any(is_peer_in_other_subnet)
+                && !is_inside(host, path))
+            .then_some(PathTrouble::OtherSubnet),
         }
     }
 
@@ -213,7 +216,7 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn record_paths(
         &self,
-        found: Vec<(String, GuestPath)>,
+        paths: Vec<(String, GuestPath)>,
     ) -> Vec<Event> {
         let host = self.command.origin.host;
         let compute = self.compute;
@@ -233,7 +236,7 @@ impl Rules<'_> {
                 .into()
             })
         };
-        found
+        paths
             .into_iter()
             .take(Compute::MAX_BRIDGES_REPORTED)
             .filter_map(event)

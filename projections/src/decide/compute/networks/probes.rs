@@ -46,17 +46,17 @@ impl Compute {
     /// proxy ARP. The gateway is excluded, since it could mistake the probe for an address
     /// conflict.
     pub fn control_addresses(&self, network: &ServerNetwork) -> Vec<IpAddr> {
-        let whole = (
+        let whole_range = (
             number_of(network.range.network()),
             number_of(network.range.broadcast()),
         );
-        let given = self
+        let assignable_range = self
             .policy_of(network)
             .give
             .map(|give| (number_of(give.first), number_of(give.last)));
         let is_wide =
             |(first, last): &(u128, u128)| last.saturating_sub(*first) >= MIN_CONTROL_SPAN;
-        let (first, last) = given.filter(is_wide).unwrap_or(whole);
+        let (first, last) = assignable_range.filter(is_wide).unwrap_or(whole_range);
         let length = last - first;
         let at_fifth = |fifth: u128| {
             let number = first + length / 5 * fifth + length % 5 * fifth / 5;
@@ -76,19 +76,19 @@ impl Compute {
     }
 
     /// Whether an answer is meaningless because its sender also answered for the control addresses,
-    /// as listed in `of_controls`.
+    /// as listed in `control_answers`.
     pub fn is_answer_of_proxy(
         &self,
         network: &ServerNetwork,
         answer: ProbeAnswer,
-        of_controls: &[(IpAddr, Mac)],
+        control_answers: &[(IpAddr, Mac)],
     ) -> bool {
         let (address, mac) = answer;
         let mut others = self.control_addresses(network);
         others.retain(|control| *control != address);
         let answered = others
             .iter()
-            .filter(|control| of_controls.contains(&(**control, mac)))
+            .filter(|control| control_answers.contains(&(**control, mac)))
             .count();
         others.len().clamp(1, CONTROLS_OF_A_PROXY) <= answered
     }
@@ -130,19 +130,19 @@ impl Rules<'_> {
         } else {
             return Ok(());
         };
-        for given in after.addresses() {
-            let is_known = before.is_some_and(|before| before.has_address(given.address))
+        for assigned in after.addresses() {
+            let is_known = before.is_some_and(|before| before.has_address(assigned.address))
                 || self
                     .probed
                     .iter()
-                    .any(|(address, _)| *address == given.address);
-            let network = self.compute.network(&given.network);
+                    .any(|(address, _)| *address == assigned.address);
+            let network = self.compute.network(&assigned.network);
             if !is_known && network.is_some_and(|network| self.compute.needs_address_probe(network))
             {
                 let unprobed = Unprobed {
                     host,
-                    address: given.address,
-                    network: given.network.clone(),
+                    address: assigned.address,
+                    network: assigned.network.clone(),
                 };
                 return Err(Refused::Unprobed(unprobed));
             }

@@ -95,13 +95,13 @@ impl Compute {
             target: OpenTarget::Private,
             ports: OpenPorts::All,
         };
-        let needs = |network: &ServerNetwork| {
+        let rules_needed_by = |network: &ServerNetwork| {
             self.servers_on(network).next()?;
             let is_translated = self.is_translated(network);
             is_translated.then(|| (network.name.to_ascii_lowercase(), vec![calls, private]))
         };
-        let kept = Vec::from_iter(self.networks().filter_map(needs));
-        self.reaches.extend(kept);
+        let kept_rules = Vec::from_iter(self.networks().filter_map(rules_needed_by));
+        self.reaches.extend(kept_rules);
         if self.servers().next().is_some() {
             self.unguarded = self.engine_hosts().collect();
         }
@@ -148,9 +148,9 @@ impl Rules<'_> {
         let was_guarded = !self.compute.is_unguarded(host);
         // Only an upgrade opens what guests use: later, a guest could open anything by trying it.
         let in_use = if was_guarded { None } else { in_use };
-        let is_news =
+        let has_changed =
             in_use.is_some() || self.compute.public_addresses(host) != Some(addresses.as_slice());
-        if !is_news || !self.compute.guards_hosts() {
+        if !has_changed || !self.compute.guards_hosts() {
             return None;
         }
         let is_guarded = was_guarded || in_use.is_some();

@@ -18,10 +18,10 @@ use crate::decide::{RefusalText, Refused};
 /// excluded only in a subnet that contains its gateway.
 pub(super) fn is_assignable(network: &ServerNetwork, is_routed: bool, address: IpAddr) -> bool {
     let range = network.range;
-    let has_no_ends = range.max_prefix_len() - 1 <= range.prefix_len()
+    let are_ends_assignable = range.max_prefix_len() - 1 <= range.prefix_len()
         || (address.is_ipv4() && (is_routed || !range.contains(&network.gateway)));
     range.contains(&address)
-        && (has_no_ends || ![range.network(), range.broadcast()].contains(&address))
+        && (are_ends_assignable || ![range.network(), range.broadcast()].contains(&address))
 }
 
 const fn is_link_local(address: IpAddr) -> bool {
@@ -38,7 +38,7 @@ impl Compute {
     /// How a network's addresses reach their hosts. A network from version 0.1.0 spans the hosts if
     /// it is on an administrator's bridge.
     pub fn routing_of(&self, network: &ServerNetwork) -> NetworkRouting {
-        let older = || NetworkRouting {
+        let legacy_routing = || NetworkRouting {
             spans: self.is_own(network) != Some(true),
             ..NetworkRouting::default()
         };
@@ -46,7 +46,7 @@ impl Compute {
             .networks
             .get(&network.name.to_ascii_lowercase())
             .cloned()
-            .unwrap_or_else(older)
+            .unwrap_or_else(legacy_routing)
     }
 
     /// Whether the hosts join a network's bridges by a tunnel.
@@ -63,9 +63,9 @@ impl Compute {
     /// An address with the prefix length that its guest gets: a full-length prefix if the range is
     /// not a subnet.
     pub fn with_prefix(&self, network: &ServerNetwork, address: IpAddr) -> Option<IpNet> {
-        let is_alone = self.routing_of(network).is_routed
+        let is_host_route = self.routing_of(network).is_routed
             || (address.is_ipv4() && !network.range.contains(&network.gateway));
-        if is_alone {
+        if is_host_route {
             Some(address.into())
         } else {
             IpNet::new(address, network.range.prefix_len()).ok()
@@ -84,7 +84,7 @@ impl Compute {
         let known = self
             .networks_on(bridge)
             .map(|network| self.routing_of(network).tunnel)
-            .find(|candidate| *candidate != 0);
+            .find(|tunnel| *tunnel != 0);
         known
             .or_else(|| (1..u16::MAX).find(|number| !taken.contains(number)))
             .unwrap_or(u16::MAX)
@@ -93,7 +93,7 @@ impl Compute {
 
 pub(super) fn check_gateway(network: &ServerNetwork, is_routed: bool) -> Result<(), Refused> {
     let ServerNetwork { range, gateway, .. } = *network;
-    let is_odd = gateway.is_ipv4() != range.addr().is_ipv4()
+    let is_unusable = gateway.is_ipv4() != range.addr().is_ipv4()
         || (special(gateway).is_some() && !is_link_local(gateway));
     let advice = if range == gateway.into() {
         RefusalText::advised(
@@ -102,7 +102,7 @@ pub(super) fn check_gateway(network: &ServerNetwork, is_routed: bool) -> Result<
         )
     } else if is_assignable(network, is_routed, gateway) {
         return Ok(());
-    } else if is_odd || range.contains(&gateway) {
+    } else if is_unusable || range.contains(&gateway) {
         format!("is no address of a host in {range}").into()
     } else if is_routed && !is_link_local(gateway) {
         "is not needed, since each host is the gateway of a routed network; leave it out".into()
@@ -127,23 +127,25 @@ impl Rules<'_> {
             "only the provider adds a routed network",
         )?;
         on_move.iter().try_for_each(|name| self.check_hook(name))?;
-        let beside = self
+        let bridge_neighbour = self
             .compute
             .networks_on(&network.bridge)
             .find(|other| self.compute.is_own(other).is_some());
-        if let Some(other) = beside.filter(|other| is_routed && !self.compute.has_tunnel(other)) {
+        if let Some(other) =
+            bridge_neighbour.filter(|other| is_routed && !self.compute.has_tunnel(other))
+        {
             let advice = format!(
                 "is that of {}; the hosts make the bridge of a routed network, so leave it out",
                 other.name
             );
             return Err(Refused::invalid("bridge", &network.bridge, advice));
         }
-        let is_parted = beside.is_some_and(|other| {
+        let is_bridge_host_local = bridge_neighbour.is_some_and(|other| {
             self.compute.is_own(other) == Some(true) && !self.compute.has_tunnel(other)
         });
         // A hosting provider that names a gateway outside the range usually ties the address to one
         // machine.
-        let spans = is_routed || (is_subnet && !is_parted);
+        let spans = is_routed || (is_subnet && !is_bridge_host_local);
         let routing = NetworkRouting {
             spans,
             tunnel: self.compute.tunnel_for(&network.bridge),

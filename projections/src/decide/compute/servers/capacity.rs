@@ -56,50 +56,53 @@ impl Compute {
     }
 
     /// Whether a host's capacity differs enough from the log's for a report.
-    pub fn is_capacity_unrecorded(&self, host: HostId, found: &Capacity) -> bool {
+    pub fn is_capacity_unrecorded(&self, host: HostId, measured: &Capacity) -> bool {
         let Some(known) = self.capacity_of(host) else {
             return true;
         };
-        let has_changed = |now: &PoolRoom| {
-            room_of(known, &now.pool).is_none_or(|then| {
-                let step = percent_of(then.total_bytes, REPORTED_CHANGE_PERCENT);
-                step < then
+        let has_changed = |current: &PoolRoom| {
+            room_of(known, &current.pool).is_none_or(|recorded| {
+                let step = percent_of(recorded.total_bytes, REPORTED_CHANGE_PERCENT);
+                step < recorded
                     .free_bytes
-                    .abs_diff(now.free_bytes)
-                    .max(then.total_bytes.abs_diff(now.total_bytes))
-                    || is_full(then) != is_full(now)
+                    .abs_diff(current.free_bytes)
+                    .max(recorded.total_bytes.abs_diff(current.total_bytes))
+                    || is_full(recorded) != is_full(current)
             })
         };
         (known.memory_bytes, known.processors, known.pools.len())
-            != (found.memory_bytes, found.processors, found.pools.len())
-            || found
+            != (
+                measured.memory_bytes,
+                measured.processors,
+                measured.pools.len(),
+            )
+            || measured
                 .taken_macs
                 .iter()
                 .any(|mac| !known.taken_macs.contains(mac))
-            || found
-                .pools
-                .iter()
-                .any(|room| has_changed(room) || self.judge_pool(host, room).is_some())
+            || measured.pools.iter().any(|pool_space| {
+                has_changed(pool_space) || self.judge_pool(host, pool_space).is_some()
+            })
     }
 
     /// The event for a pool that has become nearly full, or has enough space again.
-    fn judge_pool(&self, host: HostId, room: &PoolRoom) -> Option<PoolJudged> {
+    fn judge_pool(&self, host: HostId, pool_space: &PoolRoom) -> Option<PoolJudged> {
         let place = PoolRef {
             host,
-            pool: room.pool.clone(),
+            pool: pool_space.pool.clone(),
         };
         let &PoolRoom {
             total_bytes,
             free_bytes,
             ..
-        } = room;
+        } = pool_space;
         let was_nearly_full = self.is_nearly_full(&place);
-        let least = if was_nearly_full {
+        let min_free_percent = if was_nearly_full {
             NEARLY_FULL_PERCENT.1
         } else {
             NEARLY_FULL_PERCENT.0
         };
-        let is_nearly_full = free_bytes < percent_of(total_bytes, least);
+        let is_nearly_full = free_bytes < percent_of(total_bytes, min_free_percent);
         (is_nearly_full != was_nearly_full).then_some(PoolJudged {
             place,
             is_nearly_full,
@@ -233,12 +236,13 @@ impl Rules<'_> {
         }
     }
 
-    /// Refuses to raise a server's memory from `had` to `bytes` if its host lacks that much.
+    /// Refuses to raise a server's memory from `current_bytes` to `bytes` if its host lacks that
+    /// much.
     pub(in crate::decide::compute) fn require_memory(
         &self,
         host: HostId,
         bytes: u64,
-        had: u64,
+        current_bytes: u64,
     ) -> Result<(), Refused> {
         let (Some(capacity), Some(bookable)) = (
             self.compute.capacity_of(host),
@@ -246,8 +250,12 @@ impl Rules<'_> {
         ) else {
             return Ok(());
         };
-        let booked = self.compute.booked_memory(host).saturating_sub(had);
-        if bytes <= had || (bytes <= capacity.memory_bytes && booked + bytes <= bookable) {
+        let booked = self
+            .compute
+            .booked_memory(host)
+            .saturating_sub(current_bytes);
+        if bytes <= current_bytes || (bytes <= capacity.memory_bytes && booked + bytes <= bookable)
+        {
             return Ok(());
         }
         let free = bookable.saturating_sub(booked).min(capacity.memory_bytes);
@@ -282,8 +290,8 @@ impl Rules<'_> {
     }
 }
 
-fn is_full(room: &PoolRoom) -> bool {
-    room.free_bytes < percent_of(room.total_bytes, FULL_PERCENT)
+fn is_full(pool_space: &PoolRoom) -> bool {
+    pool_space.free_bytes < percent_of(pool_space.total_bytes, FULL_PERCENT)
 }
 
 fn percent_of(amount: u64, percent: u64) -> u64 {

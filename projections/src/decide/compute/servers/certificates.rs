@@ -28,8 +28,8 @@ const MAX_URL_BYTES: usize = 512;
 const MAX_CA_BYTES: usize = 32 << 10;
 
 /// Normalizes a DNS name to the log's form: lower case, without a trailing dot.
-pub fn plain_dns_name(typed: &str) -> String {
-    typed.trim().trim_end_matches('.').to_ascii_lowercase()
+pub fn plain_dns_name(input: &str) -> String {
+    input.trim().trim_end_matches('.').to_ascii_lowercase()
 }
 
 pub(super) fn is_dns_name(name: &str) -> bool {
@@ -94,14 +94,14 @@ pub fn check_acme(
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn decide_for_certificate(
         &self,
-        asked: CertificateCommand,
+        command: CertificateCommand,
     ) -> Decided {
-        let report = |is_news: bool, event: Event| {
+        let report = |should_record: bool, event: Event| {
             allow(
                 self.command.by.credential.is_none(),
                 "only a host reports that",
             )?;
-            Ok(Vec::from_iter(is_news.then_some(event)))
+            Ok(Vec::from_iter(should_record.then_some(event)))
         };
         // A name that was taken away during its order must not get a key.
         let is_wanted = |server: &Option<Subject>, names: &[String]| {
@@ -117,7 +117,7 @@ impl<'a> Rules<'a> {
                 .iter()
                 .all(|name| owner(name) == Some(server.as_ref().map(|subject| subject.id)))
         };
-        match asked {
+        match command {
             CertificateCommand::SetAccount(set) => self
                 .require_all_names()
                 .and_then(|()| check_acme(&set.settings))
@@ -161,14 +161,16 @@ impl<'a> Rules<'a> {
                 )
             }
             CertificateCommand::Noted(noted) => {
-                let is_news = self
-                    .compute
-                    .certificate_of(noted.subject.id)
-                    .is_some_and(|known| {
-                        let present = known.record.issued.as_ref().map(|issued| &issued.serial);
-                        present == Some(&noted.serial) && known.record.noted.as_ref() != present
-                    });
-                report(is_news, noted.into())
+                let should_record =
+                    self.compute
+                        .certificate_of(noted.subject.id)
+                        .is_some_and(|known| {
+                            let current_serial =
+                                known.record.issued.as_ref().map(|issued| &issued.serial);
+                            current_serial == Some(&noted.serial)
+                                && known.record.noted.as_ref() != current_serial
+                        });
+                report(should_record, noted.into())
             }
             CertificateCommand::Revoked(revoked) => report(
                 self.compute.has_noted(revoked.subject.id, &revoked.serial),
@@ -179,7 +181,7 @@ impl<'a> Rules<'a> {
                 certificate_failed.into(),
             ),
             CertificateCommand::Installed(certificate_installed) => {
-                let is_news = |known: Certificate<'_>| {
+                let should_record = |known: Certificate<'_>| {
                     known
                         .server
                         .is_some_and(|server| server.condition.1 == certificate_installed.run)
@@ -188,7 +190,7 @@ impl<'a> Rules<'a> {
                 report(
                     self.compute
                         .certificate_of(certificate_installed.subject.id)
-                        .is_some_and(is_news),
+                        .is_some_and(should_record),
                     certificate_installed.into(),
                 )
             }
@@ -203,10 +205,10 @@ impl<'a> Rules<'a> {
             .and_then(|()| self.require_all_customers())
     }
 
-    fn give_names(&self, customer: String, typed: &[String]) -> Decided {
+    fn give_names(&self, customer: String, requested_names: &[String]) -> Decided {
         self.require_all_names()
             .and_then(|()| self.check_customer(&customer))?;
-        let mut names = Vec::from_iter(typed.iter().map(|name| plain_dns_name(name)));
+        let mut names = Vec::from_iter(requested_names.iter().map(|name| plain_dns_name(name)));
         names.sort();
         names.dedup();
         if let Some(bad) = names
@@ -258,15 +260,15 @@ impl<'a> Rules<'a> {
             return Err(Refused::invalid("name", &name, advice));
         }
         let events = self.certificate_changed(server, &name, CertificateChange::Add)?;
-        let missing = |detail: RefusalText| Err(Refused::conflict("refused", detail));
+        let refuse = |detail: RefusalText| Err(Refused::conflict("refused", detail));
         if self.compute.acme().is_none() {
-            return missing(RefusalText::advised(
+            return refuse(RefusalText::advised(
                 "the cluster has no authority for certificates",
                 "an administrator names one with `palisade certificate acme`",
             ));
         }
         if self.compute.engine_hosts().next().is_none() {
-            return missing(
+            return refuse(
                 "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each".into(),
             );
         }
@@ -274,7 +276,7 @@ impl<'a> Rules<'a> {
             self.compute
                 .is_name_of_another(&name, &server.profile.customer)
         }) {
-            return missing(foreign_name_text(&name));
+            return refuse(foreign_name_text(&name));
         }
         let is_own = |known: &Certificate<'_>| known.server.map(|server| server.id) == id;
         let count: usize = self
@@ -300,16 +302,16 @@ impl<'a> Rules<'a> {
         }
     }
 
-    fn change_certificate(&self, typed: &str, change: CertificateChange) -> Decided {
-        let name = plain_dns_name(typed);
-        let is_seen = |certificate: &Certificate<'_>| {
+    fn change_certificate(&self, requested_name: &str, change: CertificateChange) -> Decided {
+        let name = plain_dns_name(requested_name);
+        let is_visible = |certificate: &Certificate<'_>| {
             self.rights.reaches(
                 certificate
                     .server
                     .map_or(SYSTEM, |server| &server.profile.customer),
             )
         };
-        let known = self.compute.certificate(&name).filter(is_seen);
+        let known = self.compute.certificate(&name).filter(is_visible);
         let known = known.ok_or_else(|| Refused::NotFound("certificate for", name.clone()))?;
         self.rights.require(Privilege::ServerEdit)?;
         self.certificate_changed(known.server, &name, change)

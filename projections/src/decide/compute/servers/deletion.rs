@@ -124,14 +124,14 @@ impl<'a> Rules<'a> {
                 .into(),
             ];
         }
-        let by_itself = task
+        let deleted_individually = task
             .subject
             .as_ref()
             .filter(|server| self.compute.removal_of(&server.customer).is_none());
         if problem.code != ProblemCode::NoSpace {
             return self.end(task, TaskOutcome::Completed);
         }
-        let Some(server) = by_itself else {
+        let Some(server) = deleted_individually else {
             return self.end(task, TaskOutcome::Completed);
         };
         let name = &server.name;
@@ -157,13 +157,13 @@ impl<'a> Rules<'a> {
         let is_abandoned = matches!(task.step(), Some(Step::Stop | Step::Snapshot));
         #[cfg(bug = "dead_host_wipes")]
         let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
-        let last = self.last_point_of(task, server);
+        let last_point = self.last_point_of(task, server);
         let has_own_data =
             task.keeps_deleted() && (is_abandoned || task.result_of(Step::Snapshot).is_some());
         let stays = |point: &&RecoveryPoint| match point.purpose {
-            _ if last
-                .as_ref()
-                .is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) =>
+            _ if last_point.as_ref().is_some_and(|last_point| {
+                (last_point.id, &last_point.place) == (point.id, &point.place)
+            }) =>
             {
                 true
             }
@@ -193,8 +193,8 @@ impl<'a> Rules<'a> {
         }));
         let newest = has_own_data
             .then(|| task.point())
-            .or(last.as_ref().map(|last| last.id));
-        events.extend(last.map(|point| RecoveryPointKept { point }.into()));
+            .or(last_point.as_ref().map(|last_point| last_point.id));
+        events.extend(last_point.map(|point| RecoveryPointKept { point }.into()));
         let until = self.now.clock.after(KEPT_FOR);
         events.extend(newest.map(|point| {
             ServerKept {
@@ -219,7 +219,7 @@ impl<'a> Rules<'a> {
     /// The snapshot that a deletion has taken, or else the server's newest recovery point.
     fn last_point_of(&self, task: &Task, server: &Server) -> Option<RecoveryPoint> {
         let purpose = task.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
-        let Some(taken) = task.result_of(Step::Snapshot) else {
+        let Some(snapshot_result) = task.result_of(Step::Snapshot) else {
             return self
                 .compute
                 .replicas(server)
@@ -230,10 +230,10 @@ impl<'a> Rules<'a> {
                 });
         };
         let place = task.at.clone();
-        let taken_at = self.to_clock_time(taken.at);
-        let is_there =
+        let taken_at = self.to_clock_time(snapshot_result.at);
+        let is_still_available =
             self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
-        is_there.then(|| RecoveryPoint {
+        is_still_available.then(|| RecoveryPoint {
             server: server.id,
             id: task.point(),
             place,
@@ -262,8 +262,8 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let kept = self.find_kept_server(id)?;
         let point = self.point_to_return_from(kept)?;
-        let then = &kept.server.profile;
-        let name = name.unwrap_or_else(|| then.name.clone());
+        let old_spec = &kept.server.profile;
+        let name = name.unwrap_or_else(|| old_spec.name.clone());
         if self.compute.named(&name).is_some() {
             let detail = RefusalText::advised(
                 format!("there is another server {name} now"),
@@ -271,7 +271,7 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("already_exists", detail));
         }
-        let nic = (!then.nics.is_empty()).then(NicRequest::default);
+        let nic = (!old_spec.nics.is_empty()).then(NicRequest::default);
         // The other cluster knows the id, and would take this server for the one that it has.
         if kept.is_of_two_clusters {
             let point = point.id;
@@ -287,7 +287,7 @@ impl<'a> Rules<'a> {
         self.check_name_is_free(&name)?;
         let old = self.compute.with_own_networks(ServerSpec {
             name,
-            ..then.clone()
+            ..old_spec.clone()
         });
         let mut profile = match nic {
             Some(nic) => self.spec_with_copied_nics(&old, &nic, OldAddresses::KeptIfFree)?,
@@ -304,7 +304,7 @@ impl<'a> Rules<'a> {
             customer: profile.customer.clone(),
         };
         let is_on = is_on.unwrap_or(kept.server.is_on);
-        let brought = self.bring_reachability(id, &profile, then, Origin::Log);
+        let reachability_events = self.bring_reachability(id, &profile, old_spec, Origin::Log);
         let mut events = vec![
             ServerAdded {
                 server: id,
@@ -328,7 +328,7 @@ impl<'a> Rules<'a> {
             },
         )?);
         events.extend(self.list_in_schedules_again(id));
-        events.extend(brought);
+        events.extend(reachability_events);
         Ok(events)
     }
 
@@ -395,11 +395,14 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let id = kept.server.id;
         let compute = self.compute;
-        let (gone, rest): (Vec<_>, Vec<_>) = compute
+        let (points_to_erase, other_points): (Vec<_>, Vec<_>) = compute
             .points_of(id)
             .iter()
             .partition(|point| compute.is_kept_for_undelete(point));
-        if gone.iter().any(|point| self.is_used_by_open_task(point)) {
+        if points_to_erase
+            .iter()
+            .any(|point| self.is_used_by_open_task(point))
+        {
             return Err(Refused::InUse(
                 kept.server.profile.name.clone(),
                 "tasks at work",
@@ -410,12 +413,19 @@ impl<'a> Rules<'a> {
             compute.is_shared(place)
                 && compute.pool_broken_since(place).is_some()
                 && compute.awaited_for(kept).is_none()
-                && rest.iter().all(|point| point.place != **place)
+                && other_points.iter().all(|point| point.place != **place)
         };
-        let whole = gone.iter().map(|point| &point.place).find(is_stuck);
-        let whole =
-            whole.map(|place| leftover_in(place, id, LeftoverKind::Image(kept.server.epoch, None)));
-        let leftovers = gone.into_iter().map(snapshot).chain(whole).collect();
+        let whole_image = points_to_erase
+            .iter()
+            .map(|point| &point.place)
+            .find(is_stuck);
+        let whole_image = whole_image
+            .map(|place| leftover_in(place, id, LeftoverKind::Image(kept.server.epoch, None)));
+        let leftovers = points_to_erase
+            .into_iter()
+            .map(snapshot)
+            .chain(whole_image)
+            .collect();
         let purged = ServerPurged {
             subject: kept.server.subject(),
             cause,
@@ -426,11 +436,11 @@ impl<'a> Rules<'a> {
     /// Erases the next deleted server whose retention period has ended.
     pub(in crate::decide::compute) fn purge_due_server(&self) -> Option<Vec<Event>> {
         let compute = self.compute;
-        let is_over = |kept: &&KeptServer| {
+        let has_expired = |kept: &&KeptServer| {
             kept.until <= self.now.clock
                 || (compute.point_of_kept(kept).is_none() && compute.awaited_for(kept).is_none())
         };
-        let mut expired = compute.kept.servers.values().filter(is_over);
+        let mut expired = compute.kept.servers.values().filter(has_expired);
         expired.find_map(|kept| self.purge(kept, PurgeCause::Expired).ok())
     }
 
@@ -445,7 +455,7 @@ impl<'a> Rules<'a> {
             .compute
             .kept_servers()
             .filter(|kept| kept.server.profile.customer == *customer);
-        let what = if customer != SYSTEM && of_customer.count() >= MAX_KEPT_OF_CUSTOMER {
+        let limit_text = if customer != SYSTEM && of_customer.count() >= MAX_KEPT_OF_CUSTOMER {
             format!("{customer} has {MAX_KEPT_OF_CUSTOMER} deleted servers")
         } else if self.compute.kept.servers.len() >= MAX_SERVERS {
             format!("the cluster has {MAX_SERVERS} deleted servers")
@@ -453,7 +463,7 @@ impl<'a> Rules<'a> {
             return Ok(());
         };
         let detail = RefusalText::advised(
-            format!("{what} that can come back"),
+            format!("{limit_text} that can come back"),
             "erase one of them, or this one, with `palisade server remove NAME --purge`",
         );
         Err(Refused::conflict("list_full", detail))

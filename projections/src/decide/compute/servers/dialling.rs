@@ -40,11 +40,11 @@ impl Compute {
 
     /// A server's home country, and where that comes from.
     pub fn home(&self, server: &Server) -> Option<(Country, HomeSource)> {
-        let set = server
+        let own_setting = server
             .profile
             .home_country()
             .map(|country| (country, HomeSource::Server));
-        set.or_else(|| self.inherited_home(server))
+        own_setting.or_else(|| self.inherited_home(server))
     }
 
     /// The country in which a server's calls are domestic.
@@ -89,11 +89,11 @@ impl Compute {
             .confirmed_dialling(server)
             .into_iter()
             .flat_map(|dialling| &dialling.prefixes);
-        let mut all = Vec::from_iter(learned.chain(server.profile.trunk_prefixes()).cloned());
-        all.retain(|prefix| !prefix.is_empty());
-        all.sort();
-        all.dedup();
-        all
+        let mut prefixes = Vec::from_iter(learned.chain(server.profile.trunk_prefixes()).cloned());
+        prefixes.retain(|prefix| !prefix.is_empty());
+        prefixes.sort();
+        prefixes.dedup();
+        prefixes
     }
 
     pub(in crate::decide::compute) fn apply_dialling(&mut self, learned: &DiallingLearned) {
@@ -153,7 +153,7 @@ impl Rules<'_> {
         set.customer
             .iter()
             .try_for_each(|customer| self.check_customer(customer).map(drop))?;
-        let is_news = self.compute.home_of(set.customer.as_deref()) != set.country;
-        Ok(Vec::from_iter(is_news.then(|| set.into())))
+        let has_changed = self.compute.home_of(set.customer.as_deref()) != set.country;
+        Ok(Vec::from_iter(has_changed.then(|| set.into())))
     }
 }

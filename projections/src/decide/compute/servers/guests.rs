@@ -74,12 +74,12 @@ impl Rules<'_> {
 }
 
 pub(in crate::decide::compute) fn check_access(access: &GuestAccess) -> Result<(), Refused> {
-    let check = |field, text: &String, start: &str, example: &str| {
-        let is_right = !text.is_empty()
-            && text.starts_with(start)
+    let check = |field, text: &String, required_prefix: &str, example: &str| {
+        let is_valid = !text.is_empty()
+            && text.starts_with(required_prefix)
             && text.len() <= LONGEST_PATH
             && !text.contains('\0');
-        is_right
+        is_valid
             .then_some(())
             .ok_or_else(|| Refused::invalid(field, text, format!("is not {example}")))
     };

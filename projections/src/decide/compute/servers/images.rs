@@ -53,9 +53,9 @@ impl Compute {
         let Source::Added(id) = source else {
             return false;
         };
-        let starts = [ServerSource::PREFIX, ServerSource::EXPORT_PREFIX];
+        let prefixes = [ServerSource::PREFIX, ServerSource::EXPORT_PREFIX];
         self.image(*id).is_some_and(|added| {
-            starts
+            prefixes
                 .iter()
                 .any(|start| added.image.source.starts_with(start))
         })

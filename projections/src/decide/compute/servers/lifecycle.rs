@@ -67,7 +67,7 @@ impl<'a> Rules<'a> {
         self.compute
             .close_ports_of_template(&mut profile, &new.source);
         let iso = self.iso_option(&new.source, &profile, &options)?;
-        let imposed = self.limits_imposed_event(
+        let limits_event = self.limits_imposed_event(
             self.new_id(),
             &profile.customer,
             &options,
@@ -85,8 +85,8 @@ impl<'a> Rules<'a> {
         let may_move =
             new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
         let host = new.host.unwrap_or(self.command.origin.host);
-        let names_others = !(profile.apart_from().is_empty() && profile.together_with().is_empty());
-        let is_spread = (is_anywhere || names_others)
+        let has_affinity = !(profile.apart_from().is_empty() && profile.together_with().is_empty());
+        let is_spread = (is_anywhere || has_affinity)
             && new.host.is_none()
             && !matches!(new.source, Source::Image(_));
         let place = match is_spread.then(|| self.place_for_spread(needs)).flatten() {
@@ -103,7 +103,7 @@ impl<'a> Rules<'a> {
             may_move,
         };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
-        events.extend(imposed);
+        events.extend(limits_event);
         events.extend(setup.map(|setup| {
             GuestSetupSealed {
                 task: self.new_task_id(),
@@ -245,7 +245,7 @@ impl<'a> Rules<'a> {
         if customer != point.profile.customer {
             self.require_right_to_hand_over(&customer)?;
         }
-        let mut then = ServerSpec {
+        let mut saved_spec = ServerSpec {
             customer,
             ..point.profile.clone()
         };
@@ -254,11 +254,11 @@ impl<'a> Rules<'a> {
             .facts(point)
             .is_some_and(|facts| facts.is_found)
         {
-            then = self.admitted(&then, Some(point.server))?;
+            saved_spec = self.admitted(&saved_spec, Some(point.server))?;
         }
         let old = ServerSpec {
             name,
-            ..then.clone()
+            ..saved_spec.clone()
         };
         let mut profile = match nic {
             Some(nic) => self.spec_with_copied_nics(
@@ -271,11 +271,11 @@ impl<'a> Rules<'a> {
                 ..old
             },
         };
-        let present = self
+        let current_spec = self
             .compute
             .server(point.server)
             .map(|server| &server.profile);
-        profile.options = self.restored_options(&then, present);
+        profile.options = self.restored_options(&saved_spec, current_spec);
         self.compute.keep_latest_ports(&mut profile, point);
         self.compute
             .spare_unseen_original(&mut profile, point.server);
@@ -286,13 +286,13 @@ impl<'a> Rules<'a> {
             self.refuse_foreign_network(&profile, "choose another with --network")?;
         }
         self.add_customers_limits(&mut profile, &place, Some(point.server));
-        let brought = self.bring_reachability(
+        let reachability_events = self.bring_reachability(
             self.new_id(),
             &profile,
             &point.profile,
             self.origin_of(point),
         );
-        let exposed =
+        let keys_exposed_event =
             if profile.engine == EngineKind::Qemu && profile.customer != point.profile.customer {
                 self.compute
                     .keys_exposed(self.compute.subject_of(point), true, self.now.clock)
@@ -308,7 +308,12 @@ impl<'a> Rules<'a> {
                 point: point.id,
             },
         )?;
-        Ok([added, brought, Vec::from_iter(exposed)].concat())
+        Ok([
+            added,
+            reachability_events,
+            Vec::from_iter(keys_exposed_event),
+        ]
+        .concat())
     }
 
     /// The pool in which a volume is made from a snapshot: the snapshot's own pool. Any host can
@@ -363,12 +368,12 @@ impl<'a> Rules<'a> {
             last.is_some_and(|point| !self.rights.reaches(&point.profile.customer))
                 && self.compute.removed_owner_of(*id).is_none()
         };
-        let is_kept = self
+        let is_reserved = self
             .compute
             .deleted
             .iter()
-            .any(|(id, gone)| gone.name == name && is_foreign(id));
-        if is_kept || self.compute.named(name).is_some() {
+            .any(|(id, deleted)| deleted.name == name && is_foreign(id));
+        if is_reserved || self.compute.named(name).is_some() {
             return Err(Refused::Exists("virtual server", name.to_owned()));
         }
         Ok(())
@@ -430,7 +435,7 @@ impl<'a> Rules<'a> {
             .memory_bytes
             .map_or(Ok(before.memory_bytes), checked_memory)?;
         self.require_memory(server.place.host, after.memory_bytes, before.memory_bytes)?;
-        let imposed =
+        let limits_event =
             self.limits_imposed_event(id, &before.customer, &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.complete_toll_options(server, &mut after)?;
@@ -445,11 +450,11 @@ impl<'a> Rules<'a> {
             ));
         }
         self.check_allowed_addresses(Some(&before), &after)?;
-        let new = after
+        let new_options = after
             .options
             .iter()
             .filter(|option| !before.options.contains(option));
-        self.check_limits_in_pool(&server.place, &Vec::from_iter(new.cloned()))?;
+        self.check_limits_in_pool(&server.place, &Vec::from_iter(new_options.cloned()))?;
         after.grace_seconds = change
             .grace_seconds
             .map_or(Ok(before.grace_seconds), checked_grace)?;
@@ -472,7 +477,7 @@ impl<'a> Rules<'a> {
         // A server that is still being created has no named endpoints yet; its task names them at
         // its end.
         let is_renamed = after.name != before.name && state != ServerPhase::Creating;
-        let named = if is_renamed {
+        let naming_events = if is_renamed {
             name_all_endpoints(&after)
         } else {
             Vec::new()
@@ -485,8 +490,8 @@ impl<'a> Rules<'a> {
         }
         .into()]
         .into_iter()
-        .chain(named)
-        .chain(imposed)
+        .chain(naming_events)
+        .chain(limits_event)
         .collect())
     }
 
@@ -525,12 +530,12 @@ impl<'a> Rules<'a> {
         grace: Option<u32>,
     ) -> Decided {
         let server = self.server(id, Privilege::ServerOperate)?;
-        let usual = if self.is_provider() {
+        let default_grace = if self.is_provider() {
             self.compute.grace_for_provider(server)
         } else {
             server.profile.grace_seconds
         };
-        let grace_seconds = grace.map_or(Ok(usual), checked_grace)?;
+        let grace_seconds = grace.map_or(Ok(default_grace), checked_grace)?;
         if is_on {
             self.refuse_if_at_site(server)?;
         } else if let Some(away) = self.compute.taken_over_by(id).filter(|away| !away.is_off) {
@@ -549,13 +554,14 @@ impl<'a> Rules<'a> {
         } else {
             ServerPhase::Stopped
         };
-        let is_so = state == wanted && !self.compute.awaits_power_from_batch(id, !is_on);
-        let ended = if is_on {
+        let is_already_in_state =
+            state == wanted && !self.compute.awaits_power_from_batch(id, !is_on);
+        let cancellations = if is_on {
             self.cancel_waiting_stop(id)
         } else {
             Vec::new()
         };
-        let set = (!is_so).then(|| {
+        let power_event = (!is_already_in_state).then(|| {
             ServerPowerSet {
                 subject: server.subject(),
                 is_on,
@@ -563,7 +569,7 @@ impl<'a> Rules<'a> {
             }
             .into()
         });
-        Ok(ended.into_iter().chain(set).collect())
+        Ok(cancellations.into_iter().chain(power_event).collect())
     }
 
     /// Cancels a stop that waits for a moment without a call. A start or a restart does that, since
@@ -657,13 +663,13 @@ impl<'a> Rules<'a> {
             .map_or(Ok(()), |task| Err(server_busy_error(server, task)))
     }
 
-    /// Ends the server's tasks that match `gives_way`, or refuses if it has any other task.
+    /// Ends the server's tasks that match `may_be_ended`, or refuses if it has any other task.
     pub(in crate::decide::compute) fn end_tasks_or_refuse(
         &self,
         server: &Server,
-        gives_way: impl Fn(&Task) -> bool,
+        may_be_ended: impl Fn(&Task) -> bool,
     ) -> Decided {
-        if let Some(task) = self.tasks_on(server.id).find(|task| !gives_way(task)) {
+        if let Some(task) = self.tasks_on(server.id).find(|task| !may_be_ended(task)) {
             return Err(server_busy_error(server, task));
         }
         let ending = |task: &Task| {

@@ -101,8 +101,11 @@ impl Rules<'_> {
         };
         let advice = match ServerOption::disk_bytes(&spec.options) {
             None if *wanted == 0 => return Ok(()),
-            Some(had) if wanted < had => {
-                format!("would shrink the disk; use {} or more", format_bytes(*had))
+            Some(current_bytes) if wanted < current_bytes => {
+                format!(
+                    "would shrink the disk; use {} or more",
+                    format_bytes(*current_bytes)
+                )
             }
             None if !self.is_provider() && ServerOption::iso(&spec.options).is_none() => {
                 "is first set by the provider for a virtual machine".to_owned()
@@ -117,10 +120,10 @@ impl Rules<'_> {
     /// `present` server. Without such a server, the address filter is on.
     pub(super) fn restored_options(
         &self,
-        then: &ServerSpec,
+        saved_spec: &ServerSpec,
         present: Option<&ServerSpec>,
     ) -> Vec<ServerOption> {
-        let mut spec = then.clone();
+        let mut spec = saved_spec.clone();
         if !self.is_provider() {
             match present {
                 Some(present) => {
@@ -178,9 +181,10 @@ pub(in crate::decide::compute) fn check_option(
 /// Whether an option gives a server more of what it shares with its neighbours. Memory, processors
 /// and disk are bounded by the customer's quotas instead.
 pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOption) -> bool {
-    let had = spec.options.as_slice();
+    let current = spec.options.as_slice();
     let new = std::slice::from_ref(option);
-    let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
+    let lifts =
+        |current: Option<&u32>, new: u32| current.is_some_and(|current| new == 0 || *current < new);
     match option {
         ServerOption::Cpus(_) | ServerOption::TimeZone(_) | ServerOption::Disk(_) => false,
         ServerOption::Check(_)
@@ -205,7 +209,7 @@ pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOp
         ServerOption::ApartFrom(others) => others.0 != spec.apart_from(),
         ServerOption::TogetherWith(others) => others.0 != spec.together_with(),
         ServerOption::Processes(count) => {
-            ServerOption::process_limit(had)
+            ServerOption::process_limit(current)
                 < if *count == 0 {
                     DEFAULT_PROCESSES
                 } else {
@@ -213,11 +217,11 @@ pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOp
                 }
         }
         ServerOption::Swap(_) => {
-            ServerOption::swap_limit(had, spec.memory_bytes)
+            ServerOption::swap_limit(current, spec.memory_bytes)
                 < ServerOption::swap_limit(new, spec.memory_bytes)
         }
-        ServerOption::Io(mbps) => lifts(ServerOption::io_mbps(had), *mbps),
-        ServerOption::Bandwidth(mbps) => lifts(ServerOption::bandwidth_mbps(had), *mbps),
+        ServerOption::Io(mbps) => lifts(ServerOption::io_mbps(current), *mbps),
+        ServerOption::Bandwidth(mbps) => lifts(ServerOption::bandwidth_mbps(current), *mbps),
         ServerOption::AddressFilter(filter) => {
             ![AddressFilter::On, spec.address_filter()].contains(filter)
         }
@@ -273,17 +277,18 @@ fn value_text(option: &ServerOption) -> String {
 }
 
 fn reachability_error(reachability: &Reachability) -> Option<&'static str> {
-    let all = reachability
+    let forwards = reachability
         .outside()
         .map_or(&[][..], |outside| &outside.forwards);
-    let shares_port = |(at, one): (usize, &_)| {
-        all.iter()
-            .take(at)
-            .any(|other| collides(*one, *other, true))
+    let shares_port = |(index, forward): (usize, &_)| {
+        forwards
+            .iter()
+            .take(index)
+            .any(|other| collides(*forward, *other, true))
     };
-    let is_sound = all.len() <= Reachability::MAX_FORWARDS
-        && all.is_empty() == reachability.forwards.is_none()
-        && !all.iter().enumerate().any(shares_port)
+    let is_sound = forwards.len() <= Reachability::MAX_FORWARDS
+        && forwards.is_empty() == reachability.forwards.is_none()
+        && !forwards.iter().enumerate().any(shares_port)
         && reachability.names.len() <= Reachability::MAX_NAMES
         && reachability
             .names

@@ -23,13 +23,13 @@ impl Compute {
     /// The pool that would inherit a server's image from this place; `None`: no other host has that
     /// pool.
     fn next_holder(&self, server: ServerId, place: &PoolRef) -> Option<PoolRef> {
-        let has_it = |other: &PoolRef| {
+        let has_image_data = |other: &PoolRef| {
             self.image_to_inherit(server, place)
                 .is_some_and(|leftover| leftover.place == *other)
                 || self.snapshots_at(server, other).next().is_some()
         };
         let others = self.hosts_sharing(place).map(|other| other.place());
-        others.min_by_key(|other| (!has_it(other), self.is_away(other.host)))
+        others.min_by_key(|other| (!has_image_data(other), self.is_away(other.host)))
     }
 
     /// The images that have lost both their host and their server, each with that host's pool. An
@@ -49,7 +49,7 @@ impl Compute {
         let points = self
             .points_in_pools()
             .map(|point| (point.server, &point.place));
-        let all = points.chain(
+        let stored = points.chain(
             self.leftovers
                 .keys()
                 .map(|leftover| (leftover.server, &leftover.place)),
@@ -60,11 +60,12 @@ impl Compute {
                 task.server() == Some(server) && task.at == *place && task.has_own_epoch()
             })
         };
-        all.filter(|(server, place)| {
-            self.is_ownerless(*server, place) && !is_needed(*server, place)
-        })
-        .map(|(server, place)| (server, place.clone()))
-        .collect()
+        stored
+            .filter(|(server, place)| {
+                self.is_ownerless(*server, place) && !is_needed(*server, place)
+            })
+            .map(|(server, place)| (server, place.clone()))
+            .collect()
     }
 
     fn is_ownerless(&self, server: ServerId, place: &PoolRef) -> bool {
@@ -98,7 +99,7 @@ impl Compute {
             || self.snapshots_at(server, place).next().is_some();
         let is_used = self
             .server(server)
-            .is_some_and(|other_server| self.is_same_shared_pool(&other_server.place, place));
+            .is_some_and(|server| self.is_same_shared_pool(&server.place, place));
         if has_data && !is_used {
             let Some(next_holder) = self.next_holder(server, place) else {
                 return;
@@ -107,7 +108,7 @@ impl Compute {
             let (point, task) = self.take_volumes(server, place, &next_holder).unzip();
             let epoch = self
                 .server(server)
-                .map_or(Epoch::new(u64::MAX), |other_server| other_server.epoch);
+                .map_or(Epoch::new(u64::MAX), |server| server.epoch);
             let image = Leftover {
                 place: next_holder,
                 server,

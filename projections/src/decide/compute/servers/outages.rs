@@ -31,10 +31,10 @@ impl Rules<'_> {
         let outages = self.compute.outages();
         let until = report.since.min(self.now.log);
         // In a repeated report, the outage begins before the last recorded end, and so is ignored.
-        let seen = report
+        let observed_outage = report
             .down
             .filter(|(from, _)| outages.last_end(id) < *from && *from < until);
-        let mut outage = match (outages.open_of(id), seen) {
+        let mut outage = match (outages.open_of(id), observed_outage) {
             (Some(open), _) => open.clone(),
             (None, Some((from, cause))) => {
                 let subject = server.subject();
@@ -61,12 +61,13 @@ impl Rules<'_> {
         }
         let is_new_run = outage.from < report.run_began;
         // The log knows better than a host when that host fell silent.
-        if let Some((from, _)) = seen.filter(|(_, cause)| *cause != OutageCause::HostDown)
+        if let Some((from, _)) =
+            observed_outage.filter(|(_, cause)| *cause != OutageCause::HostDown)
             && (from < outage.from || !is_new_run)
         {
             outage.from = from;
         }
-        outage.is_observed |= is_new_run || seen.is_some();
+        outage.is_observed |= is_new_run || observed_outage.is_some();
         let until = until.max(outage.from);
         let calls_cut = if is_new_run { report.calls_cut } else { None };
         let ended = OutageEnded {
@@ -99,8 +100,8 @@ impl Rules<'_> {
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let state = self.compute.repository(&dataset)?;
-        let is_news = state.mounted_at.contains(&host) != is_remote;
-        is_news.then(|| {
+        let has_changed = state.mounted_at.contains(&host) != is_remote;
+        has_changed.then(|| {
             vec![
                 RepositoryLocated {
                     dataset,

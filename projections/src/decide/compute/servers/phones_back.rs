@@ -70,8 +70,8 @@ impl Compute {
             .filter(|old| old.phones == count.phones && old.back < count.back)?;
         let is_last =
             self.outages().of_task(task.id)?.until == Some(self.outages().last_end(server.id));
-        let is_news = old.phones.saturating_sub(old.back) / 4 <= count.back - old.back;
-        (is_last && is_news).then_some(task)
+        let has_quarter_returned = old.phones.saturating_sub(old.back) / 4 <= count.back - old.back;
+        (is_last && has_quarter_returned).then_some(task)
     }
 
     /// Whether it is still worth waiting for the phones to register after this task.
@@ -125,8 +125,8 @@ impl Rules<'_> {
         mut count: PhonesBack,
     ) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(self.compute.task(id)?.server()?)?;
-        let first = self.compute.task_without_count(server, self.now.log);
-        first
+        let uncounted_task = self.compute.task_without_count(server, self.now.log);
+        uncounted_task
             .or_else(|| {
                 self.compute
                     .task_with_older_count(server, &count, self.now.log)
@@ -134,7 +134,7 @@ impl Rules<'_> {
             .filter(|task| task.id == id)?;
         count.offices.truncate(PhonesBack::MAX_OFFICES);
         // For a server that is no telephone system, the mail is sent at the end of the outage.
-        let mail = match first {
+        let mail = match uncounted_task {
             Some(task) if self.compute.is_telephone_system(server) => {
                 self.mail_after_takeovers(task)
             }
@@ -153,7 +153,7 @@ impl Rules<'_> {
     pub(super) fn mail_after_takeovers(&self, task: &Task) -> Option<Event> {
         let compute = self.compute;
         let now = self.now.log;
-        let all = compute.takeovers_from(task.at.host, now);
+        let takeovers = compute.takeovers_from(task.at.host, now);
         let is_starting = |other: &Task| {
             let is_fresh = other
                 .end
@@ -172,8 +172,8 @@ impl Rules<'_> {
             other.id != task.id
                 && (other.end.is_none() || compute.awaits_phones(other, now) || is_starting(other))
         };
-        let is_last =
-            all.iter().any(|other_task| other_task.id == task.id) && !all.iter().any(is_awaited);
+        let is_last = takeovers.iter().any(|other_task| other_task.id == task.id)
+            && !takeovers.iter().any(is_awaited);
         is_last.then(|| self.queue_mails(vec![Topic::Incident { ordinal: 0 }]))?
     }
 }

@@ -161,9 +161,9 @@ impl Compute {
         let fits = needs
             .must_fit
             .is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
-        let serves = !self.is_away(host) && self.why_cannot_serve(&place, needs.nics).is_none();
+        let can_serve = !self.is_away(host) && self.why_cannot_serve(&place, needs.nics).is_none();
         let is_exposed = needs.must_fit.is_some() && self.exposed_peer(host, needs.nics).is_some();
-        (can_run && has_bridges && fits && serves && !is_exposed).then_some(place)
+        (can_run && has_bridges && fits && can_serve && !is_exposed).then_some(place)
     }
 
     /// Whether one of these NICs' networks is local to each host, and has servers only on other
@@ -216,17 +216,17 @@ impl Compute {
                 && needs.store.is_none_or(|store| pool.kind == store)
                 && needs.pool.is_none_or(|name| pool.name == name)
         };
-        let usual = if needs.engine == EngineKind::Qemu {
+        let default_store = if needs.engine == EngineKind::Qemu {
             StoreKind::Qcow2
         } else {
             StoreKind::Btrfs
         };
-        let none = || match needs.pool {
+        let no_pool_error = || match needs.pool {
             Some(name) => missing_prerequisite(
                 &format!("it has no pool {name} for {}", needs.engine.name()),
                 "palisade storage list",
             ),
-            None => missing_pool(needs.store.unwrap_or(usual)),
+            None => missing_pool(needs.store.unwrap_or(default_store)),
         };
         let place = |pool: &Pool| PoolRef {
             host,
@@ -241,18 +241,18 @@ impl Compute {
                 self.is_nearly_full(&place(pool)),
             )
         });
-        first_usable_pool(pools.into_iter(), none)
+        first_usable_pool(pools.into_iter(), no_pool_error)
     }
 }
 
 /// The first pool that works. If none does, the error says what the first one lacks.
 fn first_usable_pool<'a>(
     pools: impl Iterator<Item = &'a Pool>,
-    none: impl FnOnce() -> MissingPrerequisite,
+    no_pool_error: impl FnOnce() -> MissingPrerequisite,
 ) -> Result<&'a Pool, MissingPrerequisite> {
     let pool = pools
         .min_by_key(|pool| pool.missing_prerequisite.is_some())
-        .ok_or_else(none)?;
+        .ok_or_else(no_pool_error)?;
     pool.missing_prerequisite.clone().map_or(Ok(pool), Err)
 }
 
@@ -406,7 +406,7 @@ impl Rules<'_> {
         };
         match self.place_on(host, needs) {
             Ok(place) if has_spare(&place) => Ok(place),
-            near => self.place_anywhere(needs, |_| true).map_or(near, Ok),
+            near_result => self.place_anywhere(needs, |_| true).map_or(near_result, Ok),
         }
     }
 

@@ -167,18 +167,20 @@ impl Rules<'_> {
 
     /// Purges the deleted servers in a pool that is being removed.
     fn purge_all_in(&self, place: &PoolRef) -> Decided {
-        let is_there = |point: &RecoveryPoint| {
+        let is_kept_in_pool = |point: &RecoveryPoint| {
             point.place == *place && self.compute.is_kept_for_undelete(point)
         };
-        let there = self
-            .compute
-            .kept_servers()
-            .filter(|kept| self.compute.points_of(kept.server.id).iter().any(is_there));
-        let there = Vec::from_iter(there);
-        if there.len() > MAX_PURGED_WITH_POOL {
+        let kept_in_pool = self.compute.kept_servers().filter(|kept| {
+            self.compute
+                .points_of(kept.server.id)
+                .iter()
+                .any(is_kept_in_pool)
+        });
+        let kept_in_pool = Vec::from_iter(kept_in_pool);
+        if kept_in_pool.len() > MAX_PURGED_WITH_POOL {
             return Err(Refused::InUse(place.pool.clone(), "deleted servers"));
         }
-        let purged = there
+        let purged = kept_in_pool
             .into_iter()
             .map(|kept| self.purge(kept, PurgeCause::Asked));
         Ok(purged.collect::<Result<Vec<_>, _>>()?.concat())

@@ -37,13 +37,13 @@ impl Compute {
         if log_format::planted::is_on("restore_opens_ports") {
             return profile.set(ServerOption::Ports(InboundPorts::OPEN.clone()));
         }
-        let present = self.server(point.server).map(|server| &server.profile);
+        let current_spec = self.server(point.server).map(|server| &server.profile);
         let copies = self.points_of(point.server).iter();
         let newest_copy = copies
             .max_by_key(|copy| copy.taken_at)
             .map(|copy| &copy.profile);
         // The rules of a later owner name that owner's networks, which the caller may not see.
-        if let Some(latest) = present.or(newest_copy)
+        if let Some(latest) = current_spec.or(newest_copy)
             && latest.customer == point.profile.customer
         {
             profile.set(ServerOption::Ports(latest.ports().clone()));
@@ -90,19 +90,19 @@ impl PortsChange {
             take_out(&mut after.rules, *protocol, *range);
         }
         for (protocol, range) in &self.close {
-            let named = take_out(&mut after.rules, *protocol, *range);
-            let others = if after.closes_others {
+            let existing_rules = take_out(&mut after.rules, *protocol, *range);
+            let default_sources = if after.closes_others {
                 Vec::new()
             } else {
                 vec![OpenTo::Everybody]
             };
-            for rule in with_gaps(named, *protocol, *range, &others) {
+            for rule in with_gaps(existing_rules, *protocol, *range, &default_sources) {
                 after.rules.push(without_sources(rule, &from)?);
             }
         }
         for (protocol, range) in &self.open {
-            let named = take_out(&mut after.rules, *protocol, *range);
-            for mut rule in with_gaps(named, *protocol, *range, &[]) {
+            let existing_rules = take_out(&mut after.rules, *protocol, *range);
+            for mut rule in with_gaps(existing_rules, *protocol, *range, &[]) {
                 // Naming sources for a port that is open to everybody restricts it to those
                 // sources.
                 rule.from.retain(|source| *source != OpenTo::Everybody);
@@ -215,9 +215,9 @@ fn take_out(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> 
     inside
 }
 
-/// Fills a range: the ports that no rule of `named` has get rules with these sources.
+/// Fills a range: the ports that none of `existing_rules` has get rules with these sources.
 fn with_gaps(
-    named: Vec<PortRule>,
+    existing_rules: Vec<PortRule>,
     protocol: Protocol,
     range: PortRange,
     from: &[OpenTo],
@@ -227,34 +227,45 @@ fn with_gaps(
         ports: PortRange { first, last },
         from: from.to_vec(),
     };
-    let mut all = Vec::new();
+    let mut filled = Vec::new();
     let mut next = Some(range.first);
-    for rule in named {
+    for rule in existing_rules {
         if let Some(first) = next.filter(|first| *first < rule.ports.first) {
-            all.push(gap(first, rule.ports.first - 1));
+            filled.push(gap(first, rule.ports.first - 1));
         }
         next = rule.ports.last.checked_add(1);
-        all.push(rule);
+        filled.push(rule);
     }
-    all.extend(
+    filled.extend(
         next.filter(|first| *first <= range.last)
             .map(|first| gap(first, range.last)),
     );
-    all
+    filled
 }
 
 /// Removes sources from a rule. A rule has no exceptions, so a source cannot be taken out of a
 /// wider one.
 fn without_sources(mut rule: PortRule, removed: &[OpenTo]) -> Result<PortRule, Refused> {
-    rule.from
-        .retain(|source| !removed.iter().any(|gone| gone.covers(*source)));
-    for gone in removed {
-        if let Some(wider) = rule.from.iter().find(|source| source.covers(*gone)) {
+    rule.from.retain(|source| {
+        !removed
+            .iter()
+            .any(|removed_source| removed_source.covers(*source))
+    });
+    for removed_source in removed {
+        if let Some(wider) = rule
+            .from
+            .iter()
+            .find(|source| source.covers(*removed_source))
+        {
             let advice = format!(
                 "would still reach {}, which is open to {wider}; name those that may reach it instead",
                 rule.ports
             );
-            return Err(Refused::invalid("from", &gone.to_string(), advice));
+            return Err(Refused::invalid(
+                "from",
+                &removed_source.to_string(),
+                advice,
+            ));
         }
     }
     Ok(rule)
@@ -272,14 +283,14 @@ fn tidied(mut sources: Vec<OpenTo>) -> Vec<OpenTo> {
 /// Sorts the rules, and merges adjacent ones that have the same sources.
 fn join_neighbours(rules: &mut Vec<PortRule>) {
     rules.sort();
-    rules.dedup_by(|next, kept| {
-        let follows = kept.protocol == next.protocol
-            && kept.ports.last.checked_add(1) == Some(next.ports.first)
-            && kept.from == next.from;
-        if follows {
-            kept.ports.last = next.ports.last;
+    rules.dedup_by(|next, previous| {
+        let can_merge = previous.protocol == next.protocol
+            && previous.ports.last.checked_add(1) == Some(next.ports.first)
+            && previous.from == next.from;
+        if can_merge {
+            previous.ports.last = next.ports.last;
         }
-        follows
+        can_merge
     });
 }
 
@@ -322,8 +333,8 @@ pub(super) fn ports_error(ports: &InboundPorts) -> Option<&'static str> {
         (one.protocol, one.ports.last) < (next.protocol, next.ports.first)
     };
     excess(ports).or_else(|| {
-        let is_right = ports.rules.iter().all(is_sound) && ports.rules.is_sorted_by(is_in_order);
-        (!is_right).then_some(
+        let is_valid = ports.rules.iter().all(is_sound) && ports.rules.is_sorted_by(is_in_order);
+        (!is_valid).then_some(
             "cannot be used; rules and their sources are sorted, and no two rules share a port",
         )
     })

@@ -23,32 +23,37 @@ pub(in crate::decide::compute) enum Origin<'a> {
     Source(&'a SourcePolicy),
 }
 
-/// What `had` has and `got` lacks.
-fn beyond(had: &Reachability, got: &Reachability) -> Reachability {
-    let mut lost = had.clone();
+/// What `original` has and `granted` lacks.
+fn beyond(original: &Reachability, granted: &Reachability) -> Reachability {
+    let mut lost = original.clone();
     lost.retain_forwards(|_, forward| {
-        got.outside()
-            .is_none_or(|got| !got.forwards.contains(forward))
+        granted
+            .outside()
+            .is_none_or(|granted| !granted.forwards.contains(forward))
     });
-    lost.names.retain(|name| !got.names.contains(name));
+    lost.names.retain(|name| !granted.names.contains(name));
     lost
 }
 
 impl Compute {
     /// The forwards and names that a source's server would lose in a takeover, given this cluster's
     /// networks and names.
-    pub fn lost_in_takeover(&self, theirs: &ServerSpec, policy: &SourcePolicy) -> Reachability {
+    pub fn lost_in_takeover(
+        &self,
+        source_spec: &ServerSpec,
+        policy: &SourcePolicy,
+    ) -> Reachability {
         beyond(
-            theirs.reachability(),
-            &self.granted_to_source(theirs, policy),
+            source_spec.reachability(),
+            &self.granted_to_source(source_spec, policy),
         )
     }
 
     /// The forwards and names that a source's server may have here. A source gets no port of a
     /// host. It gets a name only if that was given to it, or if the name has to lead to its server
     /// before it is validated.
-    fn granted_to_source(&self, theirs: &ServerSpec, policy: &SourcePolicy) -> Reachability {
-        let mut granted = theirs.reachability().clone();
+    fn granted_to_source(&self, source_spec: &ServerSpec, policy: &SourcePolicy) -> Reachability {
+        let mut granted = source_spec.reachability().clone();
         granted.retain_forwards(|address, _| {
             self.network_with(address).is_some_and(|network| {
                 let is_mapped = policy
@@ -93,12 +98,12 @@ impl<'a> Rules<'a> {
     }
 
     /// The events that follow the `ServerAdded` of the server `id`, whose copy has the settings
-    /// `then`.
+    /// `saved_spec`.
     pub(in crate::decide::compute) fn bring_reachability(
         &self,
         id: ServerId,
         spec: &ServerSpec,
-        then: &ServerSpec,
+        saved_spec: &ServerSpec,
         origin: Origin<'_>,
     ) -> Vec<Event> {
         // An isolated copy needs no forwards or names. An undeleted server does not count as a
@@ -110,42 +115,43 @@ impl<'a> Rules<'a> {
         if is_isolated_copy {
             return Vec::new();
         }
-        let (had, mut got) = self.granted_from(spec, then, origin);
+        let (original, mut granted) = self.granted_from(spec, saved_spec, origin);
         let subject = Subject {
             id,
             name: spec.name.clone(),
             customer: spec.customer.clone(),
         };
-        let forwards = self.take_free_forwards(&subject, spec, &mut got);
+        let forwards = self.take_free_forwards(&subject, spec, &mut granted);
         // DNS still points to the old address. After a takeover, an administrator changes it.
-        let has_address = match had.forwards {
+        let has_address = match original.forwards {
             _ if matches!(origin, Origin::Source(_)) => true,
             Some(_) => !forwards.is_empty(),
-            None => then
+            None => saved_spec
                 .addresses()
                 .next()
                 .is_none_or(|old| spec.has_address(old.address)),
         };
         let from = if let Origin::Log = origin {
-            &then.customer
+            &saved_spec.customer
         } else {
             &spec.customer
         };
-        got.names.retain(|name| {
+        granted.names.retain(|name| {
             has_address
                 && self.compute.acme().is_some()
                 && self.compute.certificate(name).is_none()
                 && self.compute.name_goes_along(name, from, &spec.customer)
         });
         let names = Vec::from_iter(
-            got.names
+            granted
+                .names
                 .iter()
                 .map(|name| addition(Some(subject.clone()), name).into()),
         );
         forwards
             .into_iter()
             .chain(names)
-            .chain(lost_event(subject, beyond(&had, &got)))
+            .chain(lost_event(subject, beyond(&original, &granted)))
             .collect()
     }
 
@@ -154,12 +160,12 @@ impl<'a> Rules<'a> {
     fn granted_from(
         &self,
         spec: &ServerSpec,
-        then: &ServerSpec,
+        saved_spec: &ServerSpec,
         origin: Origin<'_>,
     ) -> (Reachability, Reachability) {
-        let had = then.reachability().clone();
+        let saved = saved_spec.reachability().clone();
         match origin {
-            Origin::Source(policy) => (had, self.compute.granted_to_source(then, policy)),
+            Origin::Source(policy) => (saved, self.compute.granted_to_source(saved_spec, policy)),
             Origin::Manifest(original) if !self.keeps_settings => {
                 let known = if self.is_provider() {
                     original.and_then(|id| self.compute.last_granted(id))
@@ -171,10 +177,10 @@ impl<'a> Rules<'a> {
                     .map(ServerSpec::reachability)
                 {
                     Some(granted) if !granted.is_empty() => (granted.clone(), granted.clone()),
-                    Some(_) | None => (had, Reachability::default()),
+                    Some(_) | None => (saved, Reachability::default()),
                 }
             }
-            Origin::Log | Origin::Manifest(_) => (had.clone(), had),
+            Origin::Log | Origin::Manifest(_) => (saved.clone(), saved),
         }
     }
 

@@ -151,7 +151,7 @@ impl Compute {
 
     pub(super) fn move_snapshots(&mut self, server: ServerId, from: &PoolRef, to: &PoolRef) {
         let snapshots = self.points_of(server).iter();
-        let moves = Vec::from_iter(
+        let is_in_image = Vec::from_iter(
             snapshots.map(|point| point.place == *from && self.repository_of(point).is_none()),
         );
         let points = self
@@ -159,8 +159,8 @@ impl Compute {
             .get_mut(&server)
             .into_iter()
             .flatten()
-            .zip(moves);
-        for (point, _) in points.filter(|(_, moves)| *moves) {
+            .zip(is_in_image);
+        for (point, _) in points.filter(|(_, is_in_image)| *is_in_image) {
             point.place = to.clone();
         }
         let is_inside = |leftover: &Leftover| {
@@ -197,9 +197,9 @@ impl Compute {
         let holder = self
             .image_to_inherit(leftover.server, &leftover.place)
             .map(|other_leftover| &other_leftover.place);
-        let moved = holder.or(self.server(leftover.server).map(|server| &server.place)).filter(|now| {
+        let moved = holder.or(self.server(leftover.server).map(|server| &server.place)).filter(|current_place| {
             matches!(leftover.remains, LeftoverKind::Snapshot(id)
-                if self.is_same_shared_pool(&leftover.place, now) && self.point(leftover.server, id, &leftover.place).is_none())
+                if self.is_same_shared_pool(&leftover.place, current_place) && self.point(leftover.server, id, &leftover.place).is_none())
         });
         Leftover {
             place: moved.unwrap_or(&leftover.place).clone(),
@@ -243,12 +243,12 @@ impl Rules<'_> {
             .points_of(server.id)
             .iter()
             .filter(|point| compute.repository_of(point).is_none());
-        let left = compute.leftovers.keys().filter(|leftover| {
+        let leftovers = compute.leftovers.keys().filter(|leftover| {
             leftover.server == server.id && !matches!(leftover.remains, LeftoverKind::Attachment(_))
         });
         let mut places = points
             .map(|point| &point.place)
-            .chain(left.map(|leftover| &leftover.place));
+            .chain(leftovers.map(|leftover| &leftover.place));
         match places.find(|place| place.host != to.host && compute.is_same_shared_pool(place, to)) {
             Some(other) if !compute.is_same_shared_pool(&server.place, to) => {
                 let host = self.host_name(other.host);

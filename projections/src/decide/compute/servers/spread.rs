@@ -175,9 +175,11 @@ impl Loads {
         server: &Server,
         host: HostId,
     ) -> (usize, usize) {
-        let before = paired_with(&self.together, server.id).filter(|other| *other < server.id);
-        let beside = before.filter(|other| self.hosts.get(other) == Some(&server.place.host));
-        let elsewhere = beside.filter(|other| {
+        let earlier_partners =
+            paired_with(&self.together, server.id).filter(|other| *other < server.id);
+        let on_same_host =
+            earlier_partners.filter(|other| self.hosts.get(other) == Some(&server.place.host));
+        let elsewhere = on_same_host.filter(|other| {
             self.targets
                 .get(other)
                 .is_some_and(|host_id| *host_id != host)
@@ -241,7 +243,7 @@ impl Compute {
                     .filter(|place| !self.is_nearly_full(place)),
             )
         };
-        let mut free = Vec::from_iter(
+        let mut movable = Vec::from_iter(
             self.servers()
                 .filter(can_move)
                 .map(|server| (server, places(server))),
@@ -249,10 +251,10 @@ impl Compute {
         let mut loads = Loads::of(self);
         let mut moves = Vec::new();
         while moves.len() < MAX_BALANCE_MOVES {
-            let all = free
+            let candidates = movable
                 .iter()
                 .flat_map(|(server, places)| places.iter().map(move |place| (*server, place)));
-            let gains = all.filter_map(|(server, place)| {
+            let gains = candidates.filter_map(|(server, place)| {
                 Some((
                     self.gain_of_move(server, place, &loads)?,
                     server,
@@ -269,7 +271,7 @@ impl Compute {
                 _ => MoveReason::Load,
             };
             loads.shift(server, to);
-            free.retain(|(other, _)| other.id != server.id);
+            movable.retain(|(other, _)| other.id != server.id);
             moves.push((server, to, reason));
         }
         moves
@@ -287,7 +289,7 @@ impl Compute {
         let to = place.host;
         let before = loads.affinity_violations(server.id, from);
         let after = loads.affinity_violations(server.id, to);
-        let mended = (
+        let violations_fixed = (
             before.0.checked_sub(after.0)?,
             before.1.checked_sub(after.1)?,
         );
@@ -295,15 +297,16 @@ impl Compute {
             (from, loads.booked(from)),
             (to, loads.booked(to) + server.profile.memory_bytes),
         ];
-        let [now, then] = shares.map(|(host, bytes)| self.share_of(host, bytes));
+        let [source_share, target_share] = shares.map(|(host, bytes)| self.share_of(host, bytes));
         // A move interrupts a server, so a gain of less than half of its size is not worth it.
-        let is_relief = then + self.share_of(to, server.profile.memory_bytes) / 2 <= now;
-        ((mended != (0, 0) || is_relief)
+        let is_relief =
+            target_share + self.share_of(to, server.profile.memory_bytes) / 2 <= source_share;
+        ((violations_fixed != (0, 0) || is_relief)
             && self.has_room_beside(place, &server.profile, loads.booked(to)))
         .then(|| {
             (
-                mended,
-                now.saturating_sub(then),
+                violations_fixed,
+                source_share.saturating_sub(target_share),
                 loads.targets.get(&server.id) == Some(&to),
             )
         })

@@ -154,13 +154,13 @@ impl Compute {
             .flat_map(|(_, forwards)| &forwards.outside.forwards);
         let over_udp =
             Vec::from_iter(server_forwards.filter(|forward| forward.protocol == Protocol::Udp));
-        let has =
+        let covers_port =
             |forward: &Forward, port| (forward.ports.first..=forward.ports.last).contains(&port);
         let is_for_audio = |forward: &Forward| {
-            forward.ports.first < forward.ports.last && !has(forward, DEFAULT_SIP_PORT)
+            forward.ports.first < forward.ports.last && !covers_port(forward, DEFAULT_SIP_PORT)
         };
         let is_missed = over_udp.iter().any(|forward| is_for_audio(forward))
-            && !over_udp.iter().any(|forward| has(forward, port));
+            && !over_udp.iter().any(|forward| covers_port(forward, port));
         TestCall {
             fault: is_missed.then_some(TestCallFault::PortNotForwarded),
             ..call
@@ -190,9 +190,10 @@ impl Compute {
         server: &Server,
         now: Timestamp,
     ) -> Option<(TestCallOccasion, Option<TaskId>)> {
-        let serves = self.state_of(server) == ServerPhase::Running
+        let is_in_service = self.state_of(server) == ServerPhase::Running
             && self.outages().open_of(server.id).is_none();
-        if !serves || self.is_in_update(server.id) || self.why_no_test_call(server).is_some() {
+        if !is_in_service || self.is_in_update(server.id) || self.why_no_test_call(server).is_some()
+        {
             return None;
         }
         if let Some(task) = self.task_without_test_call(server, now) {
@@ -282,11 +283,11 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn decide_test_call(
         &self,
         id: ServerId,
-        asked: TestCallCommand,
+        command: TestCallCommand,
     ) -> Decided {
         let server = self.server(id, Privilege::ServerEdit)?;
         let subject = server.subject();
-        match asked {
+        match command {
             TestCallCommand::Set(setting) if setting == self.compute.test_calls(id).setting => {
                 Ok(Vec::new())
             }

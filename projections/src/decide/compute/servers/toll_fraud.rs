@@ -83,10 +83,10 @@ impl Compute {
         let of_customer = self
             .toll_fraud_settings_of(&spec.customer)
             .map_or(&[][..], |fraud_set| &fraud_set.always_call.0);
-        let mut all = [spec.always_call(), of_customer].concat();
-        all.sort();
-        all.dedup();
-        all
+        let mut countries = [spec.always_call(), of_customer].concat();
+        countries.sort();
+        countries.dedup();
+        countries
     }
 
     /// The usual calls of a server, as its hosts have learned them.
@@ -123,7 +123,7 @@ impl Compute {
             ),
         ];
         gaps.into_iter()
-            .find_map(|(is_so, gap)| is_so.then_some(gap))
+            .find_map(|(applies, gap)| applies.then_some(gap))
     }
 
     /// The options that the filter on a server's port needs to stop calls; empty while no calls are
@@ -268,7 +268,7 @@ impl Rules<'_> {
     ) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         let before = server.profile.toll_stop();
-        let narrows = before.is_some_and(|before| {
+        let only_clears_spared = before.is_some_and(|before| {
             stop == TollStop {
                 spared: None,
                 ..before.clone()
@@ -282,8 +282,9 @@ impl Rules<'_> {
         // A restricted server needs no confirmation, and its filter learns the forms of the burst.
         let may_stop =
             gap.is_none() || (gap == Some(TollGap::Unconfirmed) && server.profile.is_home_only());
-        let grows = is_new && is_open && may_stop && !stop.burst.is_empty();
-        ((narrows || grows) && stop.is_sound() && before != Some(&stop)).then_some(())?;
+        let is_new_stop = is_new && is_open && may_stop && !stop.burst.is_empty();
+        ((only_clears_spared || is_new_stop) && stop.is_sound() && before != Some(&stop))
+            .then_some(())?;
         let mut after = server.profile.clone();
         after.set(ServerOption::TollStop(stop));
         Some(vec![

@@ -25,28 +25,28 @@ impl Compute {
             .unwrap_or(id)
     }
 
-    pub(in crate::decide::compute) fn note_ancestor(&mut self, id: ServerId, of: ServerId) {
-        let ancestor = self.ancestor_of(of);
+    pub(in crate::decide::compute) fn note_ancestor(&mut self, id: ServerId, original: ServerId) {
+        let ancestor = self.ancestor_of(original);
         self.servers
             .entry(id)
             .and_modify(|server| server.history.ancestor = ancestor);
-        if let Some(spec) = self.last_granted(of).cloned() {
+        if let Some(spec) = self.last_granted(original).cloned() {
             self.pass_certificate_on(&spec, ancestor);
         }
     }
 
-    /// Whether the server `of`, or another one with its data and its trunks, exists here or in a
-    /// paired cluster. The server `except` does not count.
+    /// Whether the server `original`, or another one with its data and its trunks, exists here or
+    /// in a paired cluster. The server `except` does not count.
     pub(in crate::decide::compute) fn has_twin(
         &self,
-        of: ServerId,
+        original: ServerId,
         except: Option<ServerId>,
     ) -> bool {
-        let ancestor = self.ancestor_of(of);
+        let ancestor = self.ancestor_of(original);
         let is_twin = |server: &Server| {
             let has_trunks =
                 !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;
-            server.id == of || (server.history.ancestor == ancestor && has_trunks)
+            server.id == original || (server.history.ancestor == ancestor && has_trunks)
         };
         let is_at_source = |id: &ServerId| {
             self.ancestor_of(*id) == ancestor
@@ -54,14 +54,14 @@ impl Compute {
                     .reported_state_of(*id)
                     .is_none_or(|reported| reported.state != SourceState::Deleted)
         };
-        let mut of_sources = self.sites.servers.keys().chain(self.sites.reported.keys());
+        let mut source_server_ids = self.sites.servers.keys().chain(self.sites.reported.keys());
         self.servers()
             .any(|server| Some(server.id) != except && is_twin(server))
-            || of_sources.any(|id| Some(*id) != except && is_at_source(id))
+            || source_server_ids.any(|id| Some(*id) != except && is_at_source(id))
             || self
                 .deleted
                 .values()
-                .any(|gone| gone.is_at_site && gone.history.ancestor == ancestor)
+                .any(|deleted| deleted.is_at_site && deleted.history.ancestor == ancestor)
     }
 
     pub(in crate::decide::compute) fn note_removed(&mut self, id: ServerId) {
@@ -91,24 +91,24 @@ impl Compute {
                 .is_some_and(|reported| reported.state == SourceState::Deleted)
     }
 
-    /// Switches the trunks off in a copy of the server `of`, if that may run where this cluster
-    /// cannot see it. An isolated copy is no exception, since it may get an address later.
+    /// Switches the trunks off in a copy of the server `original`, if that may run where this
+    /// cluster cannot see it. An isolated copy is no exception, since it may get an address later.
     pub(in crate::decide::compute) fn spare_unseen_original(
         &self,
         spec: &mut ServerSpec,
-        of: ServerId,
+        original: ServerId,
     ) {
-        if self.has(Feature::AddressProbes) && !self.is_accounted_for(of) {
+        if self.has(Feature::AddressProbes) && !self.is_accounted_for(original) {
             spec.set(ServerOption::Trunks(Trunks::Off));
         }
     }
 
-    /// Changes the settings of a copy of the server `of` so that it shares no address and no trunk
-    /// with another server. `with_trunks` keeps the trunks on at the user's request.
+    /// Changes the settings of a copy of the server `original` so that it shares no address and no
+    /// trunk with another server. `with_trunks` keeps the trunks on at the user's request.
     pub(in crate::decide::compute) fn set_apart(
         &self,
         spec: &mut ServerSpec,
-        of: ServerId,
+        original: ServerId,
         with_trunks: bool,
     ) {
         self.drop_held_addresses(spec);
@@ -116,7 +116,7 @@ impl Compute {
         let with_trunks = with_trunks || log_format::planted::is_on("copy_keeps_trunks");
         if with_trunks {
             spec.set(ServerOption::Trunks(Trunks::On));
-        } else if !spec.nics.is_empty() && self.has_twin(of, None) {
+        } else if !spec.nics.is_empty() && self.has_twin(original, None) {
             spec.set(ServerOption::Trunks(Trunks::Off));
         }
     }

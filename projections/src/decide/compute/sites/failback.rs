@@ -114,13 +114,13 @@ impl Rules<'_> {
             .as_ref()
             .err()
             .map(|problem| Problem::new(problem.code, &problem.detail));
-        let known = self
+        let known_problem = self
             .compute
             .site(site)
             .and_then(|state| state.problem.as_ref());
-        let is_news =
-            known.map(|(_, known)| known.code) != problem.as_ref().map(|problem| problem.code);
-        let mut events = Vec::from_iter(is_news.then(|| {
+        let has_problem_changed = known_problem.map(|(_, known_problem)| known_problem.code)
+            != problem.as_ref().map(|problem| problem.code);
+        let mut events = Vec::from_iter(has_problem_changed.then(|| {
             SiteJudged {
                 site: site.to_owned(),
                 problem,
@@ -182,7 +182,7 @@ impl Rules<'_> {
         if !is_concerned || self.compute.failbacks_from(site).contains(&server.id) {
             return Vec::new();
         }
-        let set = |location| {
+        let location_event = |location| {
             ServerLocationSet {
                 site: site.to_owned(),
                 subject: server.subject(),
@@ -191,9 +191,9 @@ impl Rules<'_> {
             .into()
         };
         if !taken_over.contains(&server.id) {
-            return Vec::from_iter(away.map(|_| set(ServerLocation::AtSource)));
+            return Vec::from_iter(away.map(|_| location_event(ServerLocation::AtSource)));
         }
-        let is_news = self.compute.taken_over_by(server.id).is_none();
+        let is_new_takeover = self.compute.taken_over_by(server.id).is_none();
         let stop = server.is_on.then(|| {
             ServerPowerSet {
                 subject: server.subject(),
@@ -202,8 +202,8 @@ impl Rules<'_> {
             }
             .into()
         });
-        is_news
-            .then(|| set(ServerLocation::AtSite))
+        is_new_takeover
+            .then(|| location_event(ServerLocation::AtSite))
             .into_iter()
             .chain(stop)
             .collect()
@@ -265,34 +265,34 @@ impl Rules<'_> {
         let present_place = self
             .capabilities_of_active_host(server.place.host)
             .map(|_| server.place.clone());
-        let is_bound = to.map_or(present_place.is_ok(), |to| to == server.place.host);
+        let stays_on_host = to.map_or(present_place.is_ok(), |to| to == server.place.host);
         #[cfg(bug = "failback_needs_its_host")]
-        let is_bound = is_bound || log_format::planted::is_on("failback_needs_its_host");
-        if is_bound {
+        let stays_on_host = stays_on_host || log_format::planted::is_on("failback_needs_its_host");
+        if stays_on_host {
             return present_place;
         }
         let store = self.compute.store_of(server);
-        let with_room = Requirements {
+        let with_capacity = Requirements {
             store,
             ..Requirements::with_capacity(&server.profile)
         };
-        let any = Requirements {
+        let without_capacity = Requirements {
             store,
             ..Requirements::of(&server.profile)
         };
         if let Some(to) = to {
-            return self.place_on(to, with_room);
+            return self.place_on(to, with_capacity);
         }
         let has_points = |host| {
             self.compute
                 .replicas(server)
                 .any(|point| point.place.host == host)
         };
-        let other = self
-            .place_anywhere(with_room, has_points)
-            .or_else(|| self.place_anywhere(with_room, |_| true));
-        other
-            .or_else(|| self.place_anywhere(any, |_| true))
+        let other_place = self
+            .place_anywhere(with_capacity, has_points)
+            .or_else(|| self.place_anywhere(with_capacity, |_| true));
+        other_place
+            .or_else(|| self.place_anywhere(without_capacity, |_| true))
             .map_or(present_place, Ok)
     }
 
@@ -309,7 +309,7 @@ impl Rules<'_> {
             return;
         }
         let server = task.server().and_then(|id| self.compute.server(id));
-        let (Some(server), Some(site), Some(last)) =
+        let (Some(server), Some(site), Some(last_point)) =
             (server, task.site.clone(), task.source_point())
         else {
             return;
@@ -323,7 +323,7 @@ impl Rules<'_> {
                 may_have_volume
                     .then(|| leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch))),
             );
-            return leftovers.push(fetched(last));
+            return leftovers.push(fetched(last_point));
         }
         if task.is_failback_to_another_host() {
             events.push(server_moved_event(server, &task.at));
@@ -338,7 +338,7 @@ impl Rules<'_> {
         let taken_at = self.to_clock_time(self.now.log);
         let point = RecoveryPoint {
             server: server.id,
-            id: last,
+            id: last_point,
             place: task.at.clone(),
             purpose,
             taken_at,
@@ -350,7 +350,7 @@ impl Rules<'_> {
             ServerLocationSet {
                 site,
                 subject: subject.clone(),
-                location: ServerLocation::Returning(last),
+                location: ServerLocation::Returning(last_point),
             }
             .into(),
         );

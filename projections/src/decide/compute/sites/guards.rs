@@ -18,7 +18,7 @@ impl Compute {
     pub(in crate::decide::compute) fn granted_to(&self, id: ServerId) -> Option<&ServerSpec> {
         let is_own =
             |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
-        let copied = || {
+        let spec_of_newest_copy = || {
             self.points_of(id)
                 .iter()
                 .rfind(is_own)
@@ -26,7 +26,7 @@ impl Compute {
         };
         self.server(id)
             .map(|server| &server.profile)
-            .or_else(copied)
+            .or_else(spec_of_newest_copy)
             .or_else(|| self.customer_limits.remembered.get(&id))
     }
 
@@ -61,45 +61,45 @@ impl Compute {
     /// `granted` is kept, and so are allowed addresses in a customer's own networks.
     pub(in crate::decide::compute) fn guarded(
         &self,
-        given: &ServerSpec,
+        foreign: &ServerSpec,
         granted: Option<&ServerSpec>,
     ) -> ServerSpec {
-        let granted = granted.filter(|granted| granted.customer == given.customer);
-        let mut usual = ServerSpec {
+        let granted = granted.filter(|granted| granted.customer == foreign.customer);
+        let mut baseline = ServerSpec {
             options: Vec::new(),
             rules: OwnRules::default(),
-            ..given.clone()
+            ..foreign.clone()
         };
-        usual.set(ServerOption::AddressFilter(AddressFilter::On));
+        baseline.set(ServerOption::AddressFilter(AddressFilter::On));
         let is_in_own_network = |address: &AllowedAddress| {
-            let mut networks = self
-                .networks()
-                .filter(|network| network.customer == given.customer && network.customer != SYSTEM);
+            let mut networks = self.networks().filter(|network| {
+                network.customer == foreign.customer && network.customer != SYSTEM
+            });
             matches!(address, AllowedAddress::Range(range) if networks.any(|network| network.range.contains(range)))
         };
-        let mut allowed = given.allowed_addresses().to_vec();
+        let mut allowed = foreign.allowed_addresses().to_vec();
         allowed.retain(|address| {
             is_in_own_network(address)
                 || granted.is_some_and(|spec| spec.allowed_addresses().contains(address))
         });
-        let mut spec = usual.clone();
+        let mut spec = baseline.clone();
         // The option's default is the looser filter of servers that predate address filters, so it
         // is checked explicitly.
-        for option in given
+        for option in foreign
             .options
             .iter()
             .cloned()
-            .chain([ServerOption::AddressFilter(given.address_filter())])
+            .chain([ServerOption::AddressFilter(foreign.address_filter())])
         {
-            if !is_looser(&usual, &option)
+            if !is_looser(&baseline, &option)
                 || granted.is_some_and(|granted| !is_looser(granted, &option))
             {
                 spec.set(option);
             }
         }
         spec.set(ServerOption::AllowedAddresses(AllowedAddresses(allowed)));
-        if granted.is_some_and(|granted| granted.rules == given.rules) {
-            spec.rules = given.rules.clone();
+        if granted.is_some_and(|granted| granted.rules == foreign.rules) {
+            spec.rules = foreign.rules.clone();
         }
         spec
     }
@@ -115,18 +115,18 @@ impl Compute {
 
 /// The API names of a manifest's settings that were dropped because they would have loosened a
 /// guard.
-pub fn dropped_settings(given: &ServerSpec, made: &ServerSpec) -> Vec<&'static str> {
-    let options = given
+pub fn dropped_settings(foreign: &ServerSpec, admitted: &ServerSpec) -> Vec<&'static str> {
+    let options = foreign
         .options
         .iter()
         .filter(|option| !matches!(option, ServerOption::AddressFilter(_)));
-    let filter = ServerOption::AddressFilter(given.address_filter());
+    let filter = ServerOption::AddressFilter(foreign.address_filter());
     let looser = [&filter]
         .into_iter()
         .chain(options)
-        .filter(|option| is_looser(made, option));
+        .filter(|option| is_looser(admitted, option));
     looser
         .map(ServerOption::name)
-        .chain((given.rules != made.rules).then_some("protection"))
+        .chain((foreign.rules != admitted.rules).then_some("protection"))
         .collect()
 }

@@ -30,16 +30,17 @@ const MAX_ADOPTED_EPOCH: Epoch = Epoch::new(1 << 48);
 
 impl Compute {
     /// The name of the dataset that lists the snapshots of an adopted pool.
+    // The 12 leaves room for "from-" and for a suffix of "-" and six characters.
     pub fn adopted_dataset_name(&self, place: &PoolRef) -> String {
-        let usual = format!("from-{:.1$}", place.pool, LONGEST_NAME - 12);
+        let base_name = format!("from-{:.1$}", place.pool, LONGEST_NAME - 12);
         let is_taken = self
-            .dataset(&usual)
+            .dataset(&base_name)
             .is_some_and(|other| other.place != *place)
-            || self.repository(&usual).is_some();
+            || self.repository(&base_name).is_some();
         if is_taken {
-            format!("{usual}-{:.6}", place.host.to_string())
+            format!("{base_name}-{:.6}", place.host.to_string())
         } else {
-            usual
+            base_name
         }
     }
 
@@ -59,14 +60,14 @@ impl Compute {
     pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: ServerSpec) -> ServerSpec {
         let customer = spec.customer.clone();
         for address in spec.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
-            let holds = |network: &&log_format::event::ServerNetwork| {
+            let contains_address = |network: &&log_format::event::ServerNetwork| {
                 network.range.contains(&address.address)
                     && [customer.as_str(), SYSTEM].contains(&network.customer.as_str())
             };
             if let Some(network) = self
                 .network(&address.network)
-                .filter(holds)
-                .or(self.networks().find(holds))
+                .filter(contains_address)
+                .or(self.networks().find(contains_address))
             {
                 address.network.clone_from(&network.name);
             }
@@ -79,32 +80,32 @@ impl Rules<'_> {
     /// Validates settings that come from outside. They keep their networks' names.
     pub(in crate::decide::compute) fn checked_foreign_spec(
         &self,
-        given: &ServerSpec,
+        foreign: &ServerSpec,
         customer: &str,
     ) -> Result<ServerSpec, Refused> {
-        check_name("name", &given.name)?;
-        check_path("origin", &given.origin)?;
-        if given.nics.len() > ServerSpec::MAX_NICS
-            || given.addresses().count() > ServerSpec::MAX_ADDRESSES
+        check_name("name", &foreign.name)?;
+        check_path("origin", &foreign.origin)?;
+        if foreign.nics.len() > ServerSpec::MAX_NICS
+            || foreign.addresses().count() > ServerSpec::MAX_ADDRESSES
         {
             let advice = "has more interfaces or addresses than a server can have: 8 and 32";
-            return Err(Refused::invalid("name", &given.name, advice));
+            return Err(Refused::invalid("name", &foreign.name, advice));
         }
-        given
+        foreign
             .addresses()
             .try_for_each(|address| check_name("network", &address.network.to_ascii_lowercase()))?;
         let mut spec = ServerSpec {
             customer: customer.to_owned(),
-            memory_bytes: checked_memory(given.memory_bytes)?,
-            grace_seconds: checked_grace(given.grace_seconds)?,
-            rules: checked_rules(given.rules.clone())?,
+            memory_bytes: checked_memory(foreign.memory_bytes)?,
+            grace_seconds: checked_grace(foreign.grace_seconds)?,
+            rules: checked_rules(foreign.rules.clone())?,
             options: Vec::new(),
-            ..given.clone()
+            ..foreign.clone()
         };
         spec.nics.retain(|nic| !nic.addresses.is_empty());
         spec.nics.sort_by_key(|nic| nic.number);
         spec.nics.dedup_by_key(|nic| nic.number);
-        for option in &given.options {
+        for option in &foreign.options {
             check_option(option, spec.engine)?;
             spec.set(option.clone());
         }
@@ -114,12 +115,12 @@ impl Rules<'_> {
     /// Validates the settings of a source's server, which may loosen no guard here.
     pub(super) fn checked_spec_of_source(
         &self,
-        given: &ServerSpec,
+        foreign: &ServerSpec,
         customer: &str,
     ) -> Result<ServerSpec, Refused> {
         Ok(self
             .compute
-            .guarded(&self.checked_foreign_spec(given, customer)?, None))
+            .guarded(&self.checked_foreign_spec(foreign, customer)?, None))
     }
 
     /// What the cluster has granted to the server that a manifest names. A customer gets only what
@@ -134,14 +135,18 @@ impl Rules<'_> {
 
     /// The customer of an incoming server if the caller names none. The manifest's customer is used
     /// only if it is one of the caller's own, or if the provider vouches for the manifest.
-    fn customer_for<'b>(&'b self, brought: &'b str, granted: Option<&'b ServerSpec>) -> &'b str {
+    fn customer_for<'b>(
+        &'b self,
+        manifest_customer: &'b str,
+        granted: Option<&'b ServerSpec>,
+    ) -> &'b str {
         let may_choose = self.keeps_settings || !self.is_provider();
-        let brought = may_choose.then_some(brought);
-        let mut known = granted
+        let manifest_customer = may_choose.then_some(manifest_customer);
+        let mut candidates = granted
             .map(|spec| spec.customer.as_str())
             .into_iter()
-            .chain(brought);
-        known
+            .chain(manifest_customer);
+        candidates
             .find(|name| self.check_customer(name).is_ok())
             .unwrap_or_else(|| self.usual_customer())
     }
@@ -149,14 +154,14 @@ impl Rules<'_> {
     /// A manifest's settings, reduced to what the new server may have.
     pub(in crate::decide::compute) fn admitted(
         &self,
-        given: &ServerSpec,
+        foreign: &ServerSpec,
         original: Option<ServerId>,
     ) -> Result<ServerSpec, Refused> {
         let spec = if self.keeps_settings {
-            given.clone()
+            foreign.clone()
         } else {
             self.compute
-                .guarded(given, self.granted_to_original(original))
+                .guarded(foreign, self.granted_to_original(original))
         };
         if self.keeps_settings && spec.rules != OwnRules::default() {
             self.rights.require(Privilege::SettingsEdit)?;
@@ -181,18 +186,21 @@ impl Rules<'_> {
         let customer =
             customer.unwrap_or_else(|| self.customer_for(&given.customer, granted).to_owned());
         self.check_customer(&customer)?;
-        let named = ServerSpec {
+        let renamed_spec = ServerSpec {
             name: name.unwrap_or_else(|| given.name.clone()),
             ..given
         };
-        self.check_name_is_free(&named.name)?;
+        self.check_name_is_free(&renamed_spec.name)?;
         if matches!(
-            ServerOption::check(&named.options),
+            ServerOption::check(&renamed_spec.options),
             Some(HealthCheckSetting::Command(_))
         ) {
             self.rights.require(Privilege::ServerEnter)?;
         }
-        let old = self.admitted(&self.checked_foreign_spec(&named, &customer)?, original)?;
+        let old = self.admitted(
+            &self.checked_foreign_spec(&renamed_spec, &customer)?,
+            original,
+        )?;
         let old = self.compute.with_own_networks(old);
         let Some(nic) = nic else {
             return Ok(ServerSpec {
@@ -257,7 +265,7 @@ impl Rules<'_> {
         self.rights.require(Privilege::ServerEdit)?;
         let is_on = new.is_on;
         let original = original.map(|id| self.compute.own_id_of(id));
-        let given = new.spec.clone();
+        let manifest_spec = new.spec.clone();
         let mut spec = self.spec_of(new, original)?;
         self.refuse_second_unsized_import(&spec)?;
         // A migrated machine has no manifest, and is switched off before its server starts.
@@ -294,10 +302,14 @@ impl Rules<'_> {
         };
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
-        let brought =
-            self.bring_reachability(subject.id, &spec, &given, Origin::Manifest(original));
+        let reachability_events = self.bring_reachability(
+            subject.id,
+            &spec,
+            &manifest_spec,
+            Origin::Manifest(original),
+        );
         let mut events = self.add_server(spec, place, is_on, TaskKind::Import)?;
-        events.extend(brought);
+        events.extend(reachability_events);
         events.extend(original.map(|original| ServerImported { subject, original }.into()));
         Ok(events)
     }
@@ -327,11 +339,11 @@ impl Rules<'_> {
     ) -> Decided {
         self.require_adopted_pool(&place)?;
         self.rights.require(Privilege::ServerEdit)?;
-        let is_left = self
+        let has_leftover = self
             .compute
             .leftovers()
             .any(|(leftover, _)| leftover.server == id);
-        if self.compute.server(id).is_some() || is_left || epoch > MAX_ADOPTED_EPOCH {
+        if self.compute.server(id).is_some() || has_leftover || epoch > MAX_ADOPTED_EPOCH {
             let name = self
                 .compute
                 .server(id)
@@ -341,7 +353,7 @@ impl Rules<'_> {
             return Err(Refused::conflict("already_exists", detail));
         }
         let is_on = new.is_on;
-        let given = new.spec.clone();
+        let manifest_spec = new.spec.clone();
         let mut profile = self.spec_of(new, Some(id))?;
         self.compute.set_apart(&mut profile, id, false);
         self.place_on(
@@ -359,8 +371,9 @@ impl Rules<'_> {
             name: profile.name.clone(),
             customer: profile.customer.clone(),
         };
-        let named = name_all_endpoints(&profile);
-        let brought = self.bring_reachability(id, &profile, &given, Origin::Manifest(Some(id)));
+        let naming_events = name_all_endpoints(&profile);
+        let reachability_events =
+            self.bring_reachability(id, &profile, &manifest_spec, Origin::Manifest(Some(id)));
         let added = ServerAdded {
             server: id,
             profile,
@@ -373,8 +386,8 @@ impl Rules<'_> {
         };
         Ok([added.into(), adopted.into()]
             .into_iter()
-            .chain(named)
-            .chain(brought)
+            .chain(naming_events)
+            .chain(reachability_events)
             .collect())
     }
 
@@ -389,19 +402,19 @@ impl Rules<'_> {
         let mut events = Vec::new();
         let mut labels = Vec::new();
         for copy in self.checked_copies(found)? {
-            let is_home = self
+            let is_in_servers_pool = self
                 .compute
                 .server(copy.server)
                 .is_some_and(|server| server.place == *place);
             let label = copy.label.clone().filter(|label| {
-                is_home
+                is_in_servers_pool
                     && check_name("label", label).is_ok()
                     && self.compute.labelled(copy.server, label).is_none()
                     && !labels.contains(&(copy.server, label.clone()))
             });
             // A snapshot in a shared pool's image moves with its server, unlike a backup.
             let is_in_image = self.compute.is_shared(place);
-            if is_in_image && !is_home {
+            if is_in_image && !is_in_servers_pool {
                 continue;
             }
             let label = label
@@ -422,12 +435,12 @@ impl Rules<'_> {
             if self.compute.datasets.len() >= MAX_SCHEDULES {
                 return Err(Refused::Full("datasets", MAX_SCHEDULES));
             }
-            let most = u16::try_from(MAX_KEPT_POINTS).unwrap_or(u16::MAX);
+            let max_kept = u16::try_from(MAX_KEPT_POINTS).unwrap_or(u16::MAX);
             let retention = Retention {
-                last: most,
-                daily: most,
-                weekly: most,
-                monthly: most,
+                last: max_kept,
+                daily: max_kept,
+                weekly: max_kept,
+                monthly: max_kept,
             };
             let dataset = Dataset {
                 name,
@@ -472,15 +485,15 @@ impl Rules<'_> {
         // A manifest must not hand the copies of a known server to another customer. And a copy
         // that is older than its customer belongs to a removed customer of the same name.
         let accounts = &self.model.accounts;
-        let named = &copy.spec.customer;
-        let is_of_named =
-            accounts.has_customer(named) && accounts.customer_since(named) <= copy.taken_at;
-        let known = self
+        let manifest_customer = &copy.spec.customer;
+        let belongs_to_manifest_customer = accounts.has_customer(manifest_customer)
+            && accounts.customer_since(manifest_customer) <= copy.taken_at;
+        let known_customer = self
             .compute
             .granted_to(copy.server)
             .map(|spec| &spec.customer);
-        let customer = known
-            .or(is_of_named.then_some(named))
+        let customer = known_customer
+            .or(belongs_to_manifest_customer.then_some(manifest_customer))
             .map_or(SYSTEM, String::as_str);
         let spec = self.checked_foreign_spec(&copy.spec, customer)?;
         Ok(FoundRecoveryPoint {

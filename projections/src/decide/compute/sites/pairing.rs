@@ -96,7 +96,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_site_defined(&mut self, site: &Site) {
-        let new = || SiteState {
+        let initial_state = || SiteState {
             site: site.clone(),
             problem: None,
             allowlist: Vec::new(),
@@ -104,7 +104,7 @@ impl Compute {
         self.sites
             .by_name
             .entry(site.name.clone())
-            .or_insert_with(new)
+            .or_insert_with(initial_state)
             .site = site.clone();
     }
 
@@ -139,7 +139,7 @@ impl Compute {
         }: &SitePointExpected,
         at: Timestamp,
     ) {
-        let new = || SourceServer {
+        let initial_state = || SourceServer {
             site: site.clone(),
             epoch: Epoch::new(1),
             expected: None,
@@ -147,7 +147,11 @@ impl Compute {
             returning: None,
             was_off: false,
         };
-        let known = self.sites.servers.entry(*server).or_insert_with(new);
+        let known = self
+            .sites
+            .servers
+            .entry(*server)
+            .or_insert_with(initial_state);
         known.expected = Some((*point, place.clone()));
         known.offered_at = at;
     }
@@ -268,10 +272,15 @@ impl<'a> Rules<'a> {
     ) -> Result<Option<&'a Site>, Refused> {
         self.require_right_to_pair()?;
         check_name("name", name)?;
-        let is_other = |site: &&Site| {
+        let conflicts = |site: &&Site| {
             (site.name == name) != (site.id == id && site.policy().is_some() == is_source)
         };
-        if let Some(other) = self.compute.sites().map(|state| &state.site).find(is_other) {
+        if let Some(other) = self
+            .compute
+            .sites()
+            .map(|state| &state.site)
+            .find(conflicts)
+        {
             return Err(Refused::Exists("site", other.name.clone()));
         }
         let before = self.site(name).ok();
@@ -403,31 +412,31 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn map_network(
         &self,
         name: &str,
-        theirs: &str,
+        source_network: &str,
         local_name: Option<&str>,
     ) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         self.require_all_customers()?;
         let (site, policy) = self.source(name)?;
         let mut policy = policy.clone();
-        check_name("network", &theirs.to_ascii_lowercase())?;
+        check_name("network", &source_network.to_ascii_lowercase())?;
         policy
             .networks
-            .retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
-        if let Some(candidate) = local_name {
+            .retain(|(other, _)| !other.eq_ignore_ascii_case(source_network));
+        if let Some(local_name) = local_name {
             let advice = RefusalText::advised(
                 "is no network that this site's servers can use",
                 "`palisade network list` shows them",
             );
             let local = self
-                .former_network(candidate, &policy.customer)
-                .ok_or_else(|| Refused::invalid("to", candidate, advice))?;
+                .former_network(local_name, &policy.customer)
+                .ok_or_else(|| Refused::invalid("to", local_name, advice))?;
             if policy.networks.len() >= MAX_MAPPED_NETWORKS {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
             }
             policy
                 .networks
-                .push((theirs.to_owned(), local.name.clone()));
+                .push((source_network.to_owned(), local.name.clone()));
             policy.networks.sort();
         }
         Ok(with_policy(site, policy))
@@ -436,7 +445,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
         self.require_right_to_pair()?;
         let site = self.site(name)?;
-        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(candidate) | SnapshotPurpose::SentToSite(candidate) if candidate == name);
+        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(site_name) | SnapshotPurpose::SentToSite(site_name) if site_name == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));
         if !points.is_empty()
             && !with_points
@@ -457,11 +466,11 @@ impl<'a> Rules<'a> {
                 .into(),
             ]);
         }
-        let copies_there = |destination: &Destination| matches!(destination, Destination::Site(to, _) if to == name);
+        let targets_site = |destination: &Destination| matches!(destination, Destination::Site(to, _) if to == name);
         if self
             .compute
             .plans()
-            .any(|plan| copies_there(&plan.schedule.destination))
+            .any(|plan| targets_site(&plan.schedule.destination))
         {
             return Err(Refused::InUse(name.to_owned(), "replication jobs"));
         }
@@ -472,7 +481,7 @@ impl<'a> Rules<'a> {
         if is_busy || points.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
-        let parts = self
+        let unfinished_points = self
             .compute
             .servers_of_source(name)
             .filter_map(|(id, server)| server.unfinished_point(id));
@@ -482,10 +491,16 @@ impl<'a> Rules<'a> {
             }
             .into(),
         ];
-        events.extend(self.mark_for_removal(
-            None,
-            points.into_iter().map(snapshot).chain(parts).collect(),
-        ));
+        events.extend(
+            self.mark_for_removal(
+                None,
+                points
+                    .into_iter()
+                    .map(snapshot)
+                    .chain(unfinished_points)
+                    .collect(),
+            ),
+        );
         events.extend(self.unsubscribe_lists(name));
         Ok(events)
     }

@@ -50,14 +50,19 @@ fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
         (DAY, DAY * u32::from(keep_days)),
     ];
     let mut seen = BTreeSet::new();
-    let until = |at: &Timestamp| {
+    let held_until = |at: &Timestamp| {
         let period = |length: Duration| at.since(Timestamp::ZERO).as_secs() / length.as_secs();
-        let firsts = rules
+        let rules_where_first = rules
             .into_iter()
             .filter(|(length, _)| seen.insert((*length, period(*length))));
-        at.after(firsts.map(|(_, hold)| hold).max().unwrap_or_default())
+        at.after(
+            rules_where_first
+                .map(|(_, hold)| hold)
+                .max()
+                .unwrap_or_default(),
+        )
     };
-    arrivals.iter().map(until).collect()
+    arrivals.iter().map(held_until).collect()
 }
 
 impl Compute {
@@ -78,7 +83,7 @@ impl Compute {
             self.points_from_site(server)
                 .map(|point| self.arrival_of(point).0),
         );
-        let longer = DAY * u32::from(policy.keep_days.max(BYPASSED_DAYS));
+        let bypassed_hold = DAY * u32::from(policy.keep_days.max(BYPASSED_DAYS));
         let held = self
             .points_from_site(server)
             .zip(holds(&arrivals, policy.keep_days));
@@ -86,7 +91,7 @@ impl Compute {
             (
                 point,
                 self.bypassed_at(point)
-                    .map_or(until, |at| until.max(at.after(longer))),
+                    .map_or(until, |at| until.max(at.after(bypassed_hold))),
             )
         })
         .collect()
@@ -116,20 +121,20 @@ impl Compute {
     /// An upper bound on the bytes that a source's points use: for each server the full size of its
     /// oldest point, plus the streams of the later ones.
     pub fn bytes_of_source(&self, site: &str) -> u64 {
-        let of_server = |(server, _)| {
+        let sizes_of_server = |(server, _)| {
             self.points_from_site(server)
                 .enumerate()
                 .map(|(position, point)| {
-                    let whole = if position == 0 {
+                    let full_size = if position == 0 {
                         self.facts(point).and_then(|facts| facts.bytes)
                     } else {
                         None
                     };
-                    self.arrival_of(point).1.max(whole.unwrap_or(0))
+                    self.arrival_of(point).1.max(full_size.unwrap_or(0))
                 })
         };
         self.servers_of_source(site)
-            .flat_map(of_server)
+            .flat_map(sizes_of_server)
             .fold(0, u64::saturating_add)
     }
 
@@ -167,18 +172,18 @@ impl Compute {
             .points_from_site(dropped.server)
             .next()
             .is_some_and(|point| point.id == dropped.id);
-        let whole = if is_oldest {
+        let full_size = if is_oldest {
             self.facts(dropped).and_then(|facts| facts.bytes)
         } else {
             None
         };
-        let bytes = self.arrival_of(dropped).1.max(whole.unwrap_or(0));
+        let bytes = self.arrival_of(dropped).1.max(full_size.unwrap_or(0));
         if let Some(facts) = self.facts.get_mut(&next)
-            && let Some((_, candidate)) = &mut facts.arrival
+            && let Some((_, charged_bytes)) = &mut facts.arrival
         {
-            *candidate = candidate
+            *charged_bytes = charged_bytes
                 .saturating_add(bytes)
-                .min(facts.bytes.unwrap_or(u64::MAX).max(*candidate));
+                .min(facts.bytes.unwrap_or(u64::MAX).max(*charged_bytes));
         }
     }
 }
@@ -214,8 +219,8 @@ impl Rules<'_> {
     }
 
     pub(super) fn has_volume_to_remove(&self, server: ServerId) -> bool {
-        let mut left = self.compute.leftovers().map(|(leftover, _)| leftover);
-        left.any(|leftover| {
+        let mut leftovers = self.compute.leftovers().map(|(leftover, _)| leftover);
+        leftovers.any(|leftover| {
             leftover.server == server && !matches!(leftover.remains, LeftoverKind::Snapshot(_))
         })
     }
@@ -430,9 +435,9 @@ impl Rules<'_> {
             .into_iter()
             .rev()
             .skip(newest);
-        let over = older
+        let expired = older
             .filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_task(point));
-        over.map(|(point, _)| snapshot(point)).collect()
+        expired.map(|(point, _)| snapshot(point)).collect()
     }
 }
 

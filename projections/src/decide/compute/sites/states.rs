@@ -158,11 +158,11 @@ impl Compute {
         let Some(state) = self.site(site) else {
             return Vec::new();
         };
-        let taken = self
+        let taken_over = self
             .servers_of_source(site)
             .filter_map(|(id, _)| self.server(id));
-        let taken = taken.filter(|server| self.state_of(server) != ServerPhase::Deleting);
-        taken
+        let taken_over = taken_over.filter(|server| self.state_of(server) != ServerPhase::Deleting);
+        taken_over
             .map(|server| (state.site.other_id(server.id), !self.is_off_here(server.id)))
             .collect()
     }
@@ -266,7 +266,7 @@ impl Rules<'_> {
         mut servers: Vec<ReportedServer>,
     ) -> Decided {
         self.source(site)?;
-        let has_room = self
+        let is_below_limit = self
             .compute
             .sites
             .reported
@@ -277,7 +277,7 @@ impl Rules<'_> {
         servers.truncate(MAX_REPORTED_PER_ENTRY);
         servers.retain(|reported| {
             self.compute.is_unrecorded(site, reported)
-                && (has_room || self.compute.reported_state_of(reported.server).is_some())
+                && (is_below_limit || self.compute.reported_state_of(reported.server).is_some())
         });
         Ok(servers
             .into_iter()
@@ -341,7 +341,7 @@ impl Rules<'_> {
         site: &str,
         servers: &[(ServerId, bool)],
     ) -> Vec<Event> {
-        let set = |(id, is_on)| {
+        let power_event = |(id, is_on)| {
             Some(
                 PowerAtSiteSet {
                     site: site.to_owned(),
@@ -354,7 +354,7 @@ impl Rules<'_> {
         self.compute
             .unrecorded_from_site(site, servers)
             .into_iter()
-            .filter_map(set)
+            .filter_map(power_event)
             .collect()
     }
 }

@@ -49,10 +49,10 @@ fn in_range(address: IpAddr, range: IpNet) -> Option<IpAddr> {
 impl Compute {
     /// The servers of a source that this cluster has taken over, and has not given back.
     pub fn taken_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Server> {
-        let here = self
+        let local_servers = self
             .servers_of_source(site)
             .filter_map(|(id, _)| self.server(id));
-        here.filter(|server| {
+        local_servers.filter(|server| {
             !matches!(
                 self.state_of(server),
                 ServerPhase::Creating | ServerPhase::Deleting
@@ -73,11 +73,15 @@ impl Compute {
         unmapped
     }
 
-    fn mapped_range(&self, theirs: &str, policy: &SourcePolicy) -> Option<(&String, IpNet)> {
+    fn mapped_range(
+        &self,
+        source_network: &str,
+        policy: &SourcePolicy,
+    ) -> Option<(&String, IpNet)> {
         let (_, local) = policy
             .networks
             .iter()
-            .find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
+            .find(|(name, _)| name.eq_ignore_ascii_case(source_network))?;
         self.network(local)
             .map(|network| (&network.name, network.range))
     }
@@ -106,11 +110,14 @@ impl Compute {
             .reported_state_of(point.server)
             .and_then(|reported| reported.settings.as_ref())
         {
-            let nic = |now: &Nic| {
-                let then = spec.nics.iter().find(|then| then.number == now.number);
+            let nic = |reported_nic: &Nic| {
+                let sent_nic = spec
+                    .nics
+                    .iter()
+                    .find(|sent_nic| sent_nic.number == reported_nic.number);
                 Nic {
-                    mac: then.map_or(now.mac, |then| then.mac),
-                    ..now.clone()
+                    mac: sent_nic.map_or(reported_nic.mac, |sent_nic| sent_nic.mac),
+                    ..reported_nic.clone()
                 }
             };
             spec.nics = reported
@@ -140,27 +147,29 @@ impl Compute {
         let reported = reported.filter_map(|(id, reported)| {
             Some((*id, &reported.site, &reported.settings.as_ref()?.nics))
         });
-        let untold = self
+        let unreported = self
             .sites
             .servers
             .iter()
             .filter(|(id, _)| self.reported_state_of(**id).is_none());
-        let untold = untold.filter_map(|(id, server)| {
+        let unreported = unreported.filter_map(|(id, server)| {
             Some((
                 *id,
                 &server.site,
                 &self.points_from_site(*id).next_back()?.profile.nics,
             ))
         });
-        reported.chain(untold).flat_map(move |(id, site, nics)| {
-            let policy = self.site(site).and_then(|state| state.site.policy());
-            nics.iter()
-                .flat_map(|nic| &nic.addresses)
-                .filter_map(move |nic| {
-                    let (_, range) = self.mapped_range(&nic.network, policy?)?;
-                    Some((id, in_range(nic.address, range)?))
-                })
-        })
+        reported
+            .chain(unreported)
+            .flat_map(move |(id, site, nics)| {
+                let policy = self.site(site).and_then(|state| state.site.policy());
+                nics.iter()
+                    .flat_map(|nic| &nic.addresses)
+                    .filter_map(move |nic| {
+                        let (_, range) = self.mapped_range(&nic.network, policy?)?;
+                        Some((id, in_range(nic.address, range)?))
+                    })
+            })
     }
 
     /// Whether an address is reserved for the takeover of a server other than `except`. A deleted
@@ -179,7 +188,7 @@ impl Compute {
         };
         let servers = self
             .addresses_for_takeovers()
-            .filter(|(_, kept)| *kept == address);
+            .filter(|(_, reserved)| *reserved == address);
         servers.map(|(id, _)| is_own(id)).max() == Some(false)
     }
 }
@@ -193,35 +202,35 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::ServerTakeover)?;
         self.rights.require(Privilege::ServerTakeoverForce)?;
         self.require_all_customers()?;
-        let missing = || {
+        let not_found = || {
             Refused::NotFound(
                 "recovery point",
                 point.map_or(id.to_string(), |recovery_point| recovery_point.to_string()),
             )
         };
-        let site = &self.compute.source_server(id).ok_or_else(missing)?.site;
+        let site = &self.compute.source_server(id).ok_or_else(not_found)?.site;
         let (_, policy) = self.source(site)?;
-        let from = self
+        let start_point = self
             .compute
             .points_from_site(id)
             .rfind(|recovery_point| point.is_none_or(|wanted| recovery_point.id == wanted));
-        let from = from.ok_or_else(missing)?;
+        let start_point = start_point.ok_or_else(not_found)?;
         if self.compute.server(id).is_some() || self.has_volume_to_remove(id) {
             let detail = format!(
                 "{} is taken over already, or is still being removed",
-                from.profile.name
+                start_point.profile.name
             );
             return Err(Refused::conflict("taken_over", detail));
         }
-        let theirs = self.compute.spec_at_source(from);
-        let mut profile = self.spec_at_site(site, policy, id, &theirs)?;
+        let source_spec = self.compute.spec_at_source(start_point);
+        let mut profile = self.spec_at_site(site, policy, id, &source_spec)?;
         if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
             self.compute.set_apart(&mut profile, id, false);
         }
         let place = self.place_on(
-            from.place.host,
+            start_point.place.host,
             Requirements {
-                pool: Some(&from.place.pool),
+                pool: Some(&start_point.place.pool),
                 ..Requirements::of(&profile)
             },
         )?;
@@ -232,7 +241,8 @@ impl<'a> Rules<'a> {
             name: profile.name.clone(),
             customer: profile.customer.clone(),
         };
-        let brought = self.bring_reachability(id, &profile, &theirs, Origin::Source(policy));
+        let reachability_events =
+            self.bring_reachability(id, &profile, &source_spec, Origin::Source(policy));
         let location = ServerLocation::AtSite;
         let mut events = vec![
             ServerLocationSet {
@@ -254,11 +264,11 @@ impl<'a> Rules<'a> {
             place,
             TaskKind::Restore {
                 of: id,
-                point: from.id,
+                point: start_point.id,
             },
         )?);
         events.extend(self.switch_lists(site, RuleMode::Enforce));
-        events.extend(brought);
+        events.extend(reachability_events);
         Ok(events)
     }
 
@@ -269,9 +279,9 @@ impl<'a> Rules<'a> {
         site: &str,
         policy: &SourcePolicy,
         id: ServerId,
-        theirs: &ServerSpec,
+        source_spec: &ServerSpec,
     ) -> Result<ServerSpec, Refused> {
-        if let Some(network) = self.compute.unmapped_networks(theirs, policy).first() {
+        if let Some(network) = self.compute.unmapped_networks(source_spec, policy).first() {
             let detail = format!(
                 "no network stands for {network} of {site}; run `palisade site map {site} {network} --to NETWORK`"
             );
@@ -279,7 +289,7 @@ impl<'a> Rules<'a> {
         }
         let mut old = ServerSpec {
             customer: policy.customer.clone(),
-            ..theirs.clone()
+            ..source_spec.clone()
         };
         for address in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&address.network, policy) {
@@ -314,7 +324,7 @@ impl<'a> Rules<'a> {
         let feed = site_feed_name(site);
         let mut events = Vec::new();
         match self.model.feeds.get(&feed) {
-            Some(held) if held.url == feed_url(site) => {}
+            Some(existing_feed) if existing_feed.url == feed_url(site) => {}
             None if self.model.feeds.iter().count() < MAX_FEEDS => {
                 let is_serving = self.compute.taken_from(site).next().is_some();
                 events.push(subscription(
@@ -354,12 +364,12 @@ impl<'a> Rules<'a> {
     }
 
     fn switch_lists(&self, site: &str, mode: RuleMode) -> Option<Event> {
-        let held = self
+        let existing_feed = self
             .model
             .feeds
             .get(&site_feed_name(site))
-            .filter(|held| held.url == feed_url(site))?;
-        (held.mode != mode).then(|| subscription(site, mode, self.actor()))
+            .filter(|existing_feed| existing_feed.url == feed_url(site))?;
+        (existing_feed.mode != mode).then(|| subscription(site, mode, self.actor()))
     }
 
     pub(super) fn unsubscribe_lists(&self, site: &str) -> Option<Event> {
@@ -367,7 +377,7 @@ impl<'a> Rules<'a> {
         self.model
             .feeds
             .get(&feed)
-            .filter(|held| held.url == feed_url(site))?;
+            .filter(|existing_feed| existing_feed.url == feed_url(site))?;
         Some(Event::Feed(FeedEvent::Unsubscribed(FeedUnsubscribed {
             feed,
             by: self.actor(),
@@ -406,7 +416,7 @@ impl<'a> Rules<'a> {
         {
             return Err(Refused::Exists("recovery point", point.to_string()));
         }
-        let is_held = self
+        let is_stopped_for_point = self
             .compute
             .source_server(id)
             .is_some_and(|source_server| source_server.returning == Some(point));
@@ -415,7 +425,7 @@ impl<'a> Rules<'a> {
             .task(task)
             .map(|task| (task, task.end.as_ref().map(|(_, outcome)| outcome)))
         {
-            Some(_) if is_last && !is_held => {
+            Some(_) if is_last && !is_stopped_for_point => {
                 refuse(format!("{server_name} was started again at the site"))
             }
             Some((_, Some(TaskOutcome::Failed(problem)))) => refuse(format!(
@@ -425,7 +435,7 @@ impl<'a> Rules<'a> {
                 "another task at the site has cancelled the snapshot of {server_name}"
             )),
             Some(_) => Ok(Vec::new()),
-            None if is_last && !is_held => {
+            None if is_last && !is_stopped_for_point => {
                 let subject = server.subject();
                 let grace_seconds = server.profile.grace_seconds;
                 let stop = ServerPowerSet {
@@ -478,8 +488,8 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn follow_failbacks(
         &self,
         name: &str,
-        open: &[ServerId],
-        done: &[(ServerId, RecoveryPointId)],
+        open_failbacks: &[ServerId],
+        finished_failbacks: &[(ServerId, RecoveryPointId)],
     ) -> Decided {
         let (site, _) = self.source(name)?;
         let stopped = || {
@@ -488,13 +498,13 @@ impl<'a> Rules<'a> {
                 Some((server, self.compute.source_server(server.id)?.returning?))
             })
         };
-        let set = |server: &Server, location| ServerLocationSet {
+        let location_event = |server: &Server, location| ServerLocationSet {
             site: name.to_owned(),
             subject: server.subject(),
             location,
         };
         let is_back = |(server, last): &(&Server, RecoveryPointId)| {
-            done.contains(&(server.id, *last))
+            finished_failbacks.contains(&(server.id, *last))
                 && self
                     .compute
                     .point(server.id, *last, &server.place)
@@ -502,20 +512,20 @@ impl<'a> Rules<'a> {
         };
         if let Some((server, _)) = stopped().find(is_back) {
             let is_last = self.compute.taken_from(&site.name).count() == 1;
-            let lists = if is_last {
+            let feed_event = if is_last {
                 self.switch_lists(name, RuleMode::Off)
             } else {
                 None
             };
             return Ok([
-                vec![set(server, ServerLocation::AtSource).into()],
+                vec![location_event(server, ServerLocation::AtSource).into()],
                 self.delete(server.id, true)?,
-                Vec::from_iter(lists),
+                Vec::from_iter(feed_event),
             ]
             .concat());
         }
         let given_up = stopped()
-            .filter(|(server, _)| !open.contains(&server.id))
+            .filter(|(server, _)| !open_failbacks.contains(&server.id))
             .take(MAX_RESTARTS_PER_ENTRY);
         let started = given_up.flat_map(|(server, _)| {
             let start = ServerPowerSet {
@@ -525,7 +535,7 @@ impl<'a> Rules<'a> {
             };
             let stays_off = self.compute.is_off_here(server.id)
                 || self.compute.is_stopped_for_source(server.id);
-            [set(server, ServerLocation::AtSite).into()]
+            [location_event(server, ServerLocation::AtSite).into()]
                 .into_iter()
                 .chain((!stays_off).then(|| start.into()))
         });

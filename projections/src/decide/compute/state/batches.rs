@@ -93,10 +93,10 @@ impl Compute {
         id: ServerId,
         is_on: bool,
     ) -> bool {
-        let mut alike = self
+        let mut matching_batches = self
             .open_batches()
             .filter(|batch| power_of(batch.order.work.action) == Some(is_on));
-        alike.any(|batch| {
+        matching_batches.any(|batch| {
             !batch.overruled.contains(&id) && batch.waiting().any(|server| server == id)
         })
     }
@@ -185,14 +185,15 @@ impl Compute {
                 .filter_map(|batch| Some((batch.ended_at?, batch.subjects.len()))),
         );
         let mut items = 0;
-        let kept = ended
-            .into_iter()
-            .rev()
-            .take(MAX_ENDED_BATCHES)
-            .take_while(|(_, candidate)| {
-                items += candidate;
-                items <= MAX_ENDED_ITEMS
-            });
+        let kept =
+            ended
+                .into_iter()
+                .rev()
+                .take(MAX_ENDED_BATCHES)
+                .take_while(|(_, server_count)| {
+                    items += server_count;
+                    items <= MAX_ENDED_ITEMS
+                });
         let oldest = kept.map(|(at, _)| at).min();
         self.batches
             .retain(|batch| batch.ended_at.is_none() || oldest <= batch.ended_at);

@@ -81,5 +81,8 @@ pub(in crate::decide::compute) fn room_of<'a>(
     capacity: &'a Capacity,
     pool: &str,
 ) -> Option<&'a PoolRoom> {
-    capacity.pools.iter().find(|room| room.pool == pool)
+    capacity
+        .pools
+        .iter()
+        .find(|pool_space| pool_space.pool == pool)
 }

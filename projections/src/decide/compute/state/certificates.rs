@@ -26,9 +26,9 @@ const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
 /// Whether a name is in `given`, or matches a wildcard (`*.`) in it.
 pub(in crate::decide::compute) fn is_among(given: &[String], name: &str) -> bool {
-    given.iter().any(|candidate| {
-        candidate == name
-            || candidate
+    given.iter().any(|pattern| {
+        pattern == name
+            || pattern
                 .strip_prefix('*')
                 .is_some_and(|domain| name.ends_with(domain))
     })
@@ -130,15 +130,15 @@ impl<'a> Certificate<'a> {
             wants_renewal,
             ..
         } = self.record;
-        let suits = |issued: &&CertificateIssued| {
+        let is_up_to_date = |issued: &&CertificateIssued| {
             !wants_renewal
                 && issued.directory == self.directory
                 && self.names.iter().all(|name| issued.names.contains(name))
         };
-        let pause = failures.checked_sub(1).map(|more| {
+        let pause = failures.checked_sub(1).map(|doublings| {
             PAUSES
                 .0
-                .saturating_mul(2_u32.saturating_pow(more))
+                .saturating_mul(2_u32.saturating_pow(doublings))
                 .min(PAUSES.1)
         });
         let retry = failed.as_ref().and_then(|failed| {
@@ -146,11 +146,14 @@ impl<'a> Certificate<'a> {
                 .map(|pause| failed.at.after(pause))
                 .max(failed.not_before)
         });
-        let renewal = issued.as_ref().filter(suits).map(|issued| issued.renew_at);
-        let renewal = renewal.map(|usual| {
+        let renewal = issued
+            .as_ref()
+            .filter(is_up_to_date)
+            .map(|issued| issued.renew_at);
+        let renewal = renewal.map(|regular_time| {
             self.record
                 .replace_at
-                .map_or(usual, |early| early.min(usual))
+                .map_or(regular_time, |early| early.min(regular_time))
         });
         renewal
             .max(retry)
@@ -223,10 +226,10 @@ impl Certificates {
 
     /// Restores an undeleted customer's names, except those that another customer was given
     /// meanwhile.
-    pub(super) fn give_back(&mut self, customer: &str, had: CustomerCertificates) {
-        let CustomerCertificates { mut names, orders } = had;
-        for (_, theirs) in self.given.iter().filter(|(to, _)| *to != SYSTEM) {
-            names.retain(|name| !theirs.contains(name));
+    pub(super) fn give_back(&mut self, customer: &str, saved: CustomerCertificates) {
+        let CustomerCertificates { mut names, orders } = saved;
+        for (_, other_names) in self.given.iter().filter(|(to, _)| *to != SYSTEM) {
+            names.retain(|name| !other_names.contains(name));
         }
         if !names.is_empty() {
             self.given.insert(customer.to_owned(), names);
@@ -237,14 +240,14 @@ impl Certificates {
     }
 
     pub(super) fn apply_account(&mut self, set: &AcmeSet) {
-        let is_same = self
+        let is_same_directory = self
             .account
             .replace(set.clone())
             .is_some_and(|old| old.settings.directory == set.settings.directory);
-        self.limited.retain(|_, _| is_same);
+        self.limited.retain(|_, _| is_same_directory);
         for record in self.all.values_mut() {
             record.failures = 0;
-            record.failed.take_if(|_| !is_same);
+            record.failed.take_if(|_| !is_same_directory);
         }
     }
 
@@ -280,14 +283,14 @@ impl Certificates {
         }
     }
 
-    pub(super) fn apply_rescheduled(&mut self, new: &RenewalRescheduled) {
+    pub(super) fn apply_rescheduled(&mut self, rescheduled: &RenewalRescheduled) {
         let record = self
             .all
-            .get_mut(&Owner::of(new.server.as_ref(), &new.names));
+            .get_mut(&Owner::of(rescheduled.server.as_ref(), &rescheduled.names));
         if let Some(issued) = record.and_then(|record| record.issued.as_mut())
-            && issued.serial == new.serial
+            && issued.serial == rescheduled.serial
         {
-            issued.renew_at = new.renew_at;
+            issued.renew_at = rescheduled.renew_at;
         }
     }
 
@@ -491,8 +494,12 @@ impl Compute {
         if !is_old {
             return;
         }
-        let had = deleted.reachability().names.iter();
-        let names = Vec::from_iter(had.filter(|name| self.certificate(name).is_none()).cloned());
+        let former_names = deleted.reachability().names.iter();
+        let names = Vec::from_iter(
+            former_names
+                .filter(|name| self.certificate(name).is_none())
+                .cloned(),
+        );
         if names.is_empty() {
             return;
         }

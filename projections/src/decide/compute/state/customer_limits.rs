@@ -55,7 +55,7 @@ impl Limits {
             .iter()
             .find(|limit| limit.name() == option.name())
             .and_then(amount_of);
-        limit.is_none_or(|most| amount_of(option).is_some_and(|amount| amount <= most))
+        limit.is_none_or(|max| amount_of(option).is_some_and(|amount| amount <= max))
     }
 
     /// Combines two sets of limits, taking the lower value of each.
@@ -73,11 +73,11 @@ impl Limits {
 fn amount_of(option: &ServerOption) -> Option<u64> {
     if let ServerOption::Swap(Swap(bytes)) = option {
         *bytes
-    } else if let ServerOption::Processes(most)
-    | ServerOption::Io(most)
-    | ServerOption::Bandwidth(most) = option
+    } else if let ServerOption::Processes(limit)
+    | ServerOption::Io(limit)
+    | ServerOption::Bandwidth(limit) = option
     {
-        (*most != 0).then(|| u64::from(*most))
+        (*limit != 0).then(|| u64::from(*limit))
     } else {
         None
     }

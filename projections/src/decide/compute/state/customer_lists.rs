@@ -63,10 +63,10 @@ impl CustomerLists {
 
     /// The entry that applies to an address: that of the smallest network which contains it.
     pub fn entry_for(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, &CustomerEntry)> {
-        let around = self
+        let containing = self
             .entries(now)
             .filter(|(network, _)| network.contains(&address));
-        around.max_by_key(|(network, _)| network.prefix_len())
+        containing.max_by_key(|(network, _)| network.prefix_len())
     }
 
     /// The unblocks at `now`, in order of their addresses.
@@ -174,11 +174,12 @@ impl AllLists {
         UnblockEnded { source, customer }: &UnblockEnded,
         at: Timestamp,
     ) {
-        let all = self.by_address.get(source).cloned().unwrap_or_default();
-        for name in all
-            .iter()
-            .filter(|name| customer.as_ref().is_none_or(|meant| meant == *name))
-        {
+        let customers = self.by_address.get(source).cloned().unwrap_or_default();
+        for name in customers.iter().filter(|name| {
+            customer
+                .as_ref()
+                .is_none_or(|named_customer| named_customer == *name)
+        }) {
             self.change(name, at, |lists| {
                 lists.unblocks.remove(source);
             });

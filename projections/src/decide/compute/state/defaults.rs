@@ -61,12 +61,12 @@ impl ScheduleState {
     /// The failover mode of a server for this job's recovery points.
     pub fn failover_of(&self, server: &Server) -> FailoverMode {
         let is_raised = server.safety.failover == FailoverMode::Automatic;
-        let usual = if self.follows_defaults || is_raised {
+        let inherited_mode = if self.follows_defaults || is_raised {
             server.safety.failover
         } else {
             self.failover.mode
         };
-        server.profile.failover().mode().unwrap_or(usual)
+        server.profile.failover().mode().unwrap_or(inherited_mode)
     }
 
     /// Whether the job's copies start in the cluster-wide rounds of the defaults, rather than on
@@ -195,13 +195,13 @@ impl Compute {
             .filter(|plan| server.is_in(&plan.schedule.selection));
         let (following, explicit): (Vec<_>, Vec<_>) =
             selecting.partition(|plan| plan.follows_defaults);
-        let customers = |is_replication: bool| {
-            let is_customers = |plan: &&&ScheduleState| {
+        let customer_job = |is_replication: bool| {
+            let is_customer_job = |plan: &&&ScheduleState| {
                 plan.is_replication() == is_replication && plan.schedule.selection != Selection::All
             };
             following
                 .iter()
-                .find(is_customers)
+                .find(is_customer_job)
                 .map(|plan| plan.schedule.name.clone())
         };
         let minutes = match server.profile.copy_every() {
@@ -217,15 +217,15 @@ impl Compute {
                 Some(format!("{BACKUPS_IN}{name}"))
             }
             (BackupTarget::Off, _) | (_, BackupTarget::Off) => None,
-            (_, BackupTarget::Default) => customers(false),
+            (_, BackupTarget::Default) => customer_job(false),
             (_, BackupTarget::Dataset(_)) => {
-                customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned()))
+                customer_job(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned()))
             }
         };
         let safety = EffectiveDefaults {
             copies: minutes.map(|minutes| {
                 (
-                    customers(true).unwrap_or_else(|| DEFAULT_COPIES.to_owned()),
+                    customer_job(true).unwrap_or_else(|| DEFAULT_COPIES.to_owned()),
                     minutes,
                 )
             }),

@@ -28,12 +28,12 @@ impl Compute {
     pub fn booked_memory(&self, host: HostId) -> u64 {
         let booked = self.derived.booked.get_or_init(|| {
             let moves = self.open_tasks().filter(|task| task.changes_host());
-            let coming = moves
+            let incoming = moves
                 .filter_map(|task| Some((task.work.target()?.host, self.server(task.server()?)?)));
-            let there = self.servers().map(|server| (server.place.host, server));
+            let resident = self.servers().map(|server| (server.place.host, server));
             let mut booked = BTreeMap::<HostId, u64>::new();
             for (host, server) in
-                there.chain(coming.filter(|(to, server)| server.place.host != *to))
+                resident.chain(incoming.filter(|(to, server)| server.place.host != *to))
             {
                 *booked.entry(host).or_default() += server.profile.memory_bytes;
             }
@@ -67,7 +67,10 @@ impl Compute {
 
     /// The hosts that should answer and do not, each with the time of its last contact.
     pub(in crate::decide::compute) fn fallen_silent(&self) -> &[(HostId, Timestamp)] {
-        let silent = self.silent.iter().map(|(host, heard)| (*host, *heard));
+        let silent = self
+            .silent
+            .iter()
+            .map(|(host, last_heard)| (*host, *last_heard));
         self.derived.fallen_silent.get_or_init(|| {
             silent
                 .filter(|(host, _)| self.should_answer(*host))
@@ -88,13 +91,13 @@ impl Compute {
                 .map(|server| server.id)
                 .collect()
         };
-        let all = self
+        let servers = self
             .derived
             .forwarded
             .get_or_init(with_forwards)
             .iter()
             .filter_map(|id| self.server(*id));
-        all.filter_map(|server| Some((server, server.forwards()?)))
+        servers.filter_map(|server| Some((server, server.forwards()?)))
     }
 
     /// The servers of a host.
@@ -129,12 +132,12 @@ impl Compute {
                     .map(|address| (address.address, server.id))
             });
             let addresses = BTreeSet::from_iter(addresses);
-            let inside = |ServerNetwork { name, range, .. }: &ServerNetwork| {
+            let servers_in_network = |ServerNetwork { name, range, .. }: &ServerNetwork| {
                 let from_first = addresses.range((range.network(), ServerId::new([0; 16]))..);
                 let in_range = from_first.take_while(|(address, _)| range.contains(address));
                 (name.clone(), in_range.map(|(_, id)| *id).collect())
             };
-            self.networks.values().map(inside).collect()
+            self.networks.values().map(servers_in_network).collect()
         });
         by_network
             .get(&network.name)

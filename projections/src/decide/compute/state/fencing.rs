@@ -167,11 +167,11 @@ impl Compute {
         let Some(fence) = self.fencing.servers.get(&id) else {
             return;
         };
-        let goes_on = fence.stage != FenceStage::Disarming
+        let stays_armed = fence.stage != FenceStage::Disarming
             && self
                 .path_of(to, &fence.network)
                 .is_some_and(|path| path.gateway.is_some());
-        let stage = if goes_on {
+        let stage = if stays_armed {
             FenceStage::Arming
         } else {
             FenceStage::Disarming

@@ -89,11 +89,11 @@ impl Compute {
             }
         } else if let Event::Account(event) = event {
             // A suspension disconnects servers from the network.
-            let is_news = matches!(
+            let is_suspension_change = matches!(
                 **event,
                 AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_)
             );
-            self.revision += u64::from(is_news);
+            self.revision += u64::from(is_suspension_change);
             self.evolve_customer(event);
         } else if let Event::Mail(event) = event {
             self.follow_mail_event(event);
@@ -401,8 +401,9 @@ impl Compute {
             }
             ComputeEvent::ScheduleRemoved(removed) => {
                 self.plans.remove(&removed.schedule);
-                for gone in self.deleted.values_mut() {
-                    gone.schedules
+                for deleted in self.deleted.values_mut() {
+                    deleted
+                        .schedules
                         .retain(|schedule| *schedule != removed.schedule);
                 }
             }
@@ -769,8 +770,8 @@ impl Compute {
             plan.copied_to.remove(&id);
         }
         // No server is replicated to its own host.
-        let is_there = |plan: &&mut ScheduleState| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
-        for plan in self.plans.values_mut().filter(is_there) {
+        let targets_new_host = |plan: &&mut ScheduleState| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
+        for plan in self.plans.values_mut().filter(targets_new_host) {
             plan.remove_server_from_runs(id, at);
         }
     }
@@ -787,15 +788,16 @@ impl Compute {
         for drain in self.drains.values_mut() {
             drain.forget_server(id);
         }
-        let gone = self.servers.remove(&id);
+        let removed_server = self.servers.remove(&id);
         self.forget_tasks_of_gone_servers();
-        if let Some(server) = &gone {
+        if let Some(server) = &removed_server {
             self.forget_certificate(server);
             self.pass_image_on(id, &server.place);
             self.forget_server_in_sites(id, server.epoch);
         }
         self.retire_addresses(
-            gone.iter()
+            removed_server
+                .iter()
                 .flat_map(|server| server.profile.addresses())
                 .map(|address| address.address),
         );

@@ -161,17 +161,17 @@ impl Compute {
                     TaskKind::Copy { .. } | TaskKind::RestoreTest { .. }
                 )
         };
-        let older = if self.has(Feature::Expiry) {
+        let searchable_count = if self.has(Feature::Expiry) {
             MAX_ENDED_TASKS - NEWEST_ENDED_TASKS
         } else {
             0
         };
-        let place = self
+        let index = self
             .ended
             .iter()
-            .take(older)
+            .take(searchable_count)
             .position(|id| self.tasks.get(id).is_none_or(is_routine));
-        if let Some(forgotten) = self.ended.remove(place.unwrap_or(0)) {
+        if let Some(forgotten) = self.ended.remove(index.unwrap_or(0)) {
             self.tasks.remove(&forgotten);
         }
     }
@@ -179,21 +179,21 @@ impl Compute {
     /// Bounds the ended tasks of deleted servers. Servers that come and go would otherwise fill the
     /// list, and the memory of every host.
     pub(super) fn forget_tasks_of_gone_servers(&mut self) {
-        let is_spare = |task: &&Task| {
+        let is_expendable = |task: &&Task| {
             task.server()
                 .is_some_and(|id| !self.servers.contains_key(&id))
                 && !matches!(task.work, TaskKind::Takeover { .. })
                 && !matches!(task.end, Some((_, TaskOutcome::Failed(_))))
         };
         let ended = self.ended.iter().rev().filter_map(|id| self.tasks.get(id));
-        let spare = Vec::from_iter(
+        let surplus_ids = Vec::from_iter(
             ended
-                .filter(is_spare)
+                .filter(is_expendable)
                 .skip(MAX_TASKS_OF_GONE_SERVERS)
                 .map(|task| task.id),
         );
-        if self.has(Feature::Expiry) && !spare.is_empty() {
-            for id in spare.iter() {
+        if self.has(Feature::Expiry) && !surplus_ids.is_empty() {
+            for id in surplus_ids.iter() {
                 self.tasks.remove(id);
             }
             self.ended.retain(|id| self.tasks.contains_key(id));

@@ -190,9 +190,11 @@ impl Compute {
 
     /// The snapshot from which a deleted server would come back.
     pub fn point_of_kept(&self, kept: &KeptServer) -> Option<&RecoveryPoint> {
-        let all = || self.points_of(kept.server.id).iter();
-        let spare = || all().rfind(|point| point.purpose == SnapshotPurpose::Deleted);
-        all().find(|point| point.id == kept.point).or_else(spare)
+        let points = || self.points_of(kept.server.id).iter();
+        let fallback = || points().rfind(|point| point.purpose == SnapshotPurpose::Deleted);
+        points()
+            .find(|point| point.id == kept.point)
+            .or_else(fallback)
     }
 
     /// The removed customers whose data is kept, the oldest first.
@@ -250,9 +252,9 @@ impl Compute {
                 .profile
                 .addresses()
                 .map(|assigned| assigned.address);
-            let held =
+            let held_addresses =
                 addresses.filter_map(|address| Some((address, self.holder_of_address(address)?.1)));
-            kept.held_since = held.collect();
+            kept.held_since = held_addresses.collect();
             kept.service = self.service_facts.get(&id).cloned();
         }
         self.kept.servers.insert(id, kept);
@@ -447,10 +449,10 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn keep_role(&mut self, role: &Role) {
-        let is_meant = |customer: &&mut KeptCustomer| {
+        let is_being_removed = |customer: &&mut KeptCustomer| {
             customer.stage == CustomerStage::Removing && customer.name == role.customer
         };
-        for customer in self.kept.customers.iter_mut().filter(is_meant) {
+        for customer in self.kept.customers.iter_mut().filter(is_being_removed) {
             customer.roles.push(role.clone());
         }
     }
@@ -475,15 +477,16 @@ impl Compute {
             .kept_servers()
             .map(|kept| (kept.server.id, &kept.server.profile));
         let abandoned = self.abandoned.values().map(|(id, spec)| (*id, spec));
-        let all = copies.chain(kept).chain(abandoned);
+        let specs = copies.chain(kept).chain(abandoned);
         let owned = BTreeSet::from_iter(
-            all.filter(|(_, spec)| spec.customer == customer)
+            specs
+                .filter(|(_, spec)| spec.customer == customer)
                 .map(|entry| entry.0),
         );
-        let is_meant = |kept_customer: &&mut KeptCustomer| {
+        let is_being_removed = |kept_customer: &&mut KeptCustomer| {
             kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer
         };
-        if let Some(customer) = self.kept.customers.iter_mut().find(is_meant) {
+        if let Some(customer) = self.kept.customers.iter_mut().find(is_being_removed) {
             customer.stage = CustomerStage::Removed;
             customer.owned = owned.clone();
             self.give_data(&owned, SYSTEM);
@@ -492,14 +495,21 @@ impl Compute {
     }
 
     fn give_data(&mut self, servers: &BTreeSet<ServerId>, customer: &str) {
-        let is_meant = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
+        let is_affected = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
         let copies = self
             .points
             .iter_mut()
-            .filter(|(id, _)| is_meant(id))
-            .flat_map(|(_, all)| all);
-        let kept = self.kept.servers.iter_mut().filter(|(id, _)| is_meant(id));
-        let abandoned = self.abandoned.values_mut().filter(|(id, _)| is_meant(id));
+            .filter(|(id, _)| is_affected(id))
+            .flat_map(|(_, points)| points);
+        let kept = self
+            .kept
+            .servers
+            .iter_mut()
+            .filter(|(id, _)| is_affected(id));
+        let abandoned = self
+            .abandoned
+            .values_mut()
+            .filter(|(id, _)| is_affected(id));
         for spec in (copies.map(|point| &mut point.profile))
             .chain(kept.map(|(_, kept)| &mut kept.server.profile))
             .chain(abandoned.map(|(_, spec)| spec))
@@ -513,8 +523,9 @@ impl Compute {
         if event.is_complete {
             return self.drop_removal(name);
         }
-        let mut all = self.kept.customers.iter_mut();
-        let Some(customer) = all.find(|kept_customer| kept_customer.removed_at == event.removed_at)
+        let mut customers = self.kept.customers.iter_mut();
+        let Some(customer) =
+            customers.find(|kept_customer| kept_customer.removed_at == event.removed_at)
         else {
             return;
         };

@@ -89,8 +89,8 @@ impl Downtime {
     /// The share of time in service, given these outages; `None` if the server was never meant to
     /// serve.
     pub fn availability(self, served: Duration) -> Option<f64> {
-        let all = served + self.unplanned + self.planned;
-        (!all.is_zero()).then(|| served.div_duration_f64(all))
+        let total = served + self.unplanned + self.planned;
+        (!total.is_zero()).then(|| served.div_duration_f64(total))
     }
 }
 
@@ -127,13 +127,14 @@ impl Outages {
 
     /// Moves an undeleted customer's sums to its new name, which its bills use too.
     pub(super) fn rename_customer(&mut self, id: u32, name: &str, usage: &UsageBook) {
-        let is_his = |(customer, server): &(String, ServerId), _: &mut Downtime| {
+        let belongs_to_customer = |(customer, server): &(String, ServerId), _: &mut Downtime| {
             usage
                 .payer_for(customer, *server)
                 .is_some_and(|payer| payer.id == id)
         };
         for sums in self.months.values_mut() {
-            for ((_, server), downtime) in Vec::from_iter(sums.extract_if(.., is_his)) {
+            for ((_, server), downtime) in Vec::from_iter(sums.extract_if(.., belongs_to_customer))
+            {
                 let sum = sums.entry((name.to_owned(), server)).or_default();
                 *sum = sum.and(downtime);
             }
@@ -211,7 +212,7 @@ impl Compute {
             .outages
             .months
             .get(&month)
-            .and_then(|all| all.get(&(customer.to_owned(), server)));
+            .and_then(|by_server| by_server.get(&(customer.to_owned(), server)));
         let mut sums = recorded.copied().unwrap_or_default();
         if let Some(open) = self
             .outages
@@ -310,12 +311,14 @@ impl Compute {
                 self.outages.keep(record, &self.usage);
             }
             ComputeEvent::PhonesCounted(counted) => {
-                let mut all = self
+                let mut records = self
                     .outages
                     .open
                     .values_mut()
                     .chain(self.outages.ended.iter_mut().rev());
-                if let Some(record) = all.find(|record| record.outage.task == Some(counted.task)) {
+                if let Some(record) =
+                    records.find(|record| record.outage.task == Some(counted.task))
+                {
                     record.phones = Some(counted.count.clone());
                 }
             }
@@ -402,7 +405,7 @@ impl Compute {
         let server = self.server(task.server()?)?;
         let task_id = Some(task.id);
         let id = server.id;
-        let runs = server.is_on && matches!(server.condition.0, Condition::Running(_));
+        let is_running = server.is_on && matches!(server.condition.0, Condition::Running(_));
         if let Output::Arrived(millis) = output {
             let pause = Duration::from_millis((*millis).into());
             if pause >= NOTICED_PAUSE && self.outages.open_of(id).is_none() {
@@ -413,14 +416,19 @@ impl Compute {
             // The site has stopped the server when this step began.
             let from = task.done.last().map_or(task.started_at, |before| before.at);
             self.observe_outage(id, OutageCause::Move, from, task_id);
-        } else if *step == Step::Stop && (runs || self.outages.open_of(id).is_some()) {
+        } else if *step == Step::Stop && (is_running || self.outages.open_of(id).is_some()) {
             let cause = self.cause_of_stop(task, server)?;
-            let took = if let Output::Stopped(stop) = output {
+            let stop_millis = if let Output::Stopped(stop) = output {
                 stop.took_millis
             } else {
                 0
             };
-            self.observe_outage(id, cause, at.before(Duration::from_millis(took)), task_id);
+            self.observe_outage(
+                id,
+                cause,
+                at.before(Duration::from_millis(stop_millis)),
+                task_id,
+            );
         }
         Some(())
     }
@@ -514,8 +522,8 @@ impl Compute {
                     .is_observed |= is_known;
             }
             None if is_of_host && self.is_answering(id) => {
-                let is_over = self.outages.open_of(id)?.is_observed;
-                let until = if is_over {
+                let was_observed = self.outages.open_of(id)?.is_observed;
+                let until = if was_observed {
                     at
                 } else {
                     self.outages.open_of(id)?.from

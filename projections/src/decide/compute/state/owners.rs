@@ -85,9 +85,10 @@ impl Compute {
     pub fn returned_as(&self, name: &str, at: Timestamp) -> Option<&str> {
         let fits =
             |former: &FormerName| former.name == name && (former.from..=former.until).contains(&at);
-        let mut all = self.kept.owners.former_names.iter();
-        all.find(|(_, names)| names.iter().any(fits))
-            .map(|(present, _)| present.as_str())
+        let mut former_names = self.kept.owners.former_names.iter();
+        former_names
+            .find(|(_, names)| names.iter().any(fits))
+            .map(|(current_name, _)| current_name.as_str())
     }
 
     /// The calls that have stayed with the former owners of servers.
@@ -121,10 +122,10 @@ impl Compute {
             let owner = self.server(server)?.profile.customer.as_str();
             return (owner == customer).then_some(owner);
         };
-        let is_his = |period: &&OwnershipPeriod| matches!(&period.tenant, Tenant::Customer(name) if name == customer);
+        let belongs_to_customer = |period: &&OwnershipPeriod| matches!(&period.tenant, Tenant::Customer(name) if name == customer);
         periods
             .iter()
-            .find(is_his)
+            .find(belongs_to_customer)
             .map(|period| period.folder.as_str())
     }
 
@@ -221,8 +222,8 @@ impl Compute {
                     customer.suspension = reason;
                 }
             }
-            ComputeEvent::CustomerUndeleted(back) if !back.is_complete => {
-                self.give_records_back(back, accounts, at);
+            ComputeEvent::CustomerUndeleted(undeleted) if !undeleted.is_complete => {
+                self.give_records_back(undeleted, accounts, at);
             }
             _ => {}
         }
@@ -267,12 +268,12 @@ impl Compute {
     }
 
     fn forget_old_periods(&mut self, now: Timestamp) {
-        let mut all = std::mem::take(&mut self.kept.owners.periods);
+        let mut periods_by_server = std::mem::take(&mut self.kept.owners.periods);
         let can_return = |removed_at: Timestamp| {
             self.kept_customers()
                 .any(|kept| kept.removed_at == removed_at && kept.stage == CustomerStage::Removed)
         };
-        all.retain(|server, periods| {
+        periods_by_server.retain(|server, periods| {
             let has_server =
                 self.servers.contains_key(server) || self.kept.servers.contains_key(server);
             periods.retain(|period| match (&period.tenant, &period.ended) {
@@ -284,12 +285,12 @@ impl Compute {
             });
             !periods.is_empty()
         });
-        self.kept.owners.periods = all;
+        self.kept.owners.periods = periods_by_server;
     }
 
     fn change_tenant(&mut self, from: &Tenant, to: &Tenant) {
-        let all = self.kept.owners.periods.values_mut().flatten();
-        for period in all.filter(|period| period.tenant == *from) {
+        let periods = self.kept.owners.periods.values_mut().flatten();
+        for period in periods.filter(|period| period.tenant == *from) {
             period.tenant = to.clone();
         }
     }
@@ -324,7 +325,7 @@ impl Compute {
         let mut unclaimed =
             named.filter(|kept| kept.stage == CustomerStage::Removed && kept.identity.is_none());
         let customer = unclaimed.rfind(|kept| from <= kept.removed_at);
-        let present = Tenant::Customer(customer_name.to_owned());
+        let current_tenant = Tenant::Customer(customer_name.to_owned());
         if let Some(customer) = customer {
             customer.identity = Some(CustomerIdentity {
                 id,
@@ -332,10 +333,10 @@ impl Compute {
                 namesakes: 0,
             });
             let removed = Tenant::Removed(customer.removed_at);
-            self.change_tenant(&present, &removed);
+            self.change_tenant(&current_tenant, &removed);
         } else {
             self.kept.owners.periods.retain(|_, periods| {
-                periods.retain(|period| period.tenant != present);
+                periods.retain(|period| period.tenant != current_tenant);
                 !periods.is_empty()
             });
         }
@@ -343,16 +344,16 @@ impl Compute {
 
     fn give_records_back(
         &mut self,
-        back: &CustomerUndeleted,
+        undeleted: &CustomerUndeleted,
         accounts: &mut Accounts,
         at: Timestamp,
     ) {
-        let customer_name = &back.customer;
+        let customer_name = &undeleted.customer;
         let customer = self
             .kept
             .customers
             .iter_mut()
-            .find(|kept| kept.removed_at == back.removed_at);
+            .find(|kept| kept.removed_at == undeleted.removed_at);
         let identity = customer.and_then(|customer| customer.identity.take());
         let Some(CustomerIdentity {
             id,
@@ -363,7 +364,7 @@ impl Compute {
             return;
         };
         self.change_tenant(
-            &Tenant::Removed(back.removed_at),
+            &Tenant::Removed(undeleted.removed_at),
             &Tenant::Customer(customer_name.clone()),
         );
         self.outages.rename_customer(id, customer_name, &self.usage);

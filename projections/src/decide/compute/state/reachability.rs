@@ -111,12 +111,12 @@ impl Compute {
     /// Withdraws forwards or names from deleted servers too, so that they do not come back with the
     /// server.
     fn withdraw_from_deleted(&mut self, withdraw: impl Fn(&mut Reachability)) {
-        let gone = self
+        let of_deleted_servers = self
             .points
             .iter_mut()
             .filter(|(id, _)| !self.servers.contains_key(id));
-        let copies = gone
-            .flat_map(|(_, all)| all)
+        let copies = of_deleted_servers
+            .flat_map(|(_, points)| points)
             .filter(|point| !is_of_source(point));
         for spec in (copies.map(|point| &mut point.profile))
             .chain(
@@ -144,7 +144,7 @@ impl Compute {
             let mut forwards = reachability
                 .forwards
                 .take()
-                .map(|other_forwards| other_forwards.outside.forwards)
+                .map(|current| current.outside.forwards)
                 .unwrap_or_default();
             forwards.retain(|other| other != forward);
             if *is_added {
@@ -178,19 +178,19 @@ impl Compute {
     /// Changes the forwards that match, and returns their servers.
     pub(in crate::decide::compute) fn change_forwards(
         &mut self,
-        is_meant: impl Fn(&Forwards) -> bool,
+        is_match: impl Fn(&Forwards) -> bool,
         change: impl Fn(&mut Forwards),
     ) -> Vec<ServerId> {
-        let meant = self
+        let matching = self
             .servers()
-            .filter(|server| server.forwards().is_some_and(&is_meant));
-        let meant = Vec::from_iter(meant.map(|server| server.id));
-        for id in &meant {
+            .filter(|server| server.forwards().is_some_and(&is_match));
+        let matching = Vec::from_iter(matching.map(|server| server.id));
+        for id in &matching {
             self.change_reachability(*id, |reachability| {
                 reachability.forwards.iter_mut().for_each(&change)
             });
         }
-        meant
+        matching
     }
 
     pub(super) fn apply_name(
@@ -242,7 +242,7 @@ impl Compute {
 
     /// Forgets the lost forwards and names of this alert, after a user has given them up.
     pub(super) fn give_up_lost(&mut self, kind: AlertKind, alert: &str) {
-        let is_meant = |server: &&mut Server| {
+        let has_this_alert = |server: &&mut Server| {
             !server.lost.is_empty()
                 && kind.id(
                     SubjectKind::Server,
@@ -250,7 +250,7 @@ impl Compute {
                     &server.id.to_string(),
                 ) == alert
         };
-        match self.servers.values_mut().find(is_meant) {
+        match self.servers.values_mut().find(has_this_alert) {
             Some(server) if kind == AlertKind::ForwardsLost => server.lost.forwards = None,
             Some(server) => server.lost.names.clear(),
             None => {}

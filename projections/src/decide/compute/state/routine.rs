@@ -190,17 +190,17 @@ impl Compute {
         let Some(points) = self.points.get_mut(&id) else {
             return;
         };
-        let confirmed = points
+        let confirmed_index = points
             .iter()
             .position(|point| point.id == routine.base && point.place == routine.to);
-        let newest = points
+        let newest_index = points
             .iter()
             .rposition(|point| matches!(point.purpose, SnapshotPurpose::Replica(_)));
-        if let Some((confirmed, newest)) = confirmed.zip(newest)
-            && confirmed < newest
+        if let Some((confirmed_index, newest_index)) = confirmed_index.zip(newest_index)
+            && confirmed_index < newest_index
         {
-            let point = points.remove(confirmed);
-            points.insert(newest, point);
+            let point = points.remove(confirmed_index);
+            points.insert(newest_index, point);
         }
     }
 
@@ -278,14 +278,14 @@ impl Compute {
     }
 
     pub(super) fn apply_spent_points_removed(&mut self, removed: &SpentPointsRemoved) {
-        let first = self.first_spent(removed.host);
-        let gone = Vec::from_iter(
+        let first_spent = self.first_spent(removed.host);
+        let removed_leftovers = Vec::from_iter(
             removed
                 .servers
                 .iter()
-                .filter_map(|id| first.get(id).copied().cloned()),
+                .filter_map(|id| first_spent.get(id).copied().cloned()),
         );
-        for leftover in gone.iter() {
+        for leftover in removed_leftovers.iter() {
             self.forget_leftover(leftover);
         }
     }

@@ -160,8 +160,8 @@ impl Task {
 
     /// The server whose volume or snapshots the task reads.
     pub fn reads(&self) -> Option<ServerId> {
-        if let TaskKind::Clone { original: of } | TaskKind::Restore { of, .. } = self.work {
-            Some(of)
+        if let TaskKind::Clone { original } | TaskKind::Restore { of: original, .. } = self.work {
+            Some(original)
         } else {
             self.server()
         }
@@ -393,13 +393,13 @@ impl Tally {
             TaskOutcome::Cancelled(_) => self.cancelled += 1,
         }
         for Transfer { rate, .. } in task.transfers() {
-            let none = Rate {
+            let zero_rate = Rate {
                 bytes: 0,
                 millis: 0,
                 busy_millis: 0,
                 limiter: Limiter::TooLittleData,
             };
-            let sum = self.rate.get_or_insert(none);
+            let sum = self.rate.get_or_insert(zero_rate);
             sum.bytes = sum.bytes.saturating_add(rate.bytes);
             sum.millis = sum.millis.saturating_add(rate.millis);
             sum.busy_millis = sum.busy_millis.saturating_add(rate.busy_millis);

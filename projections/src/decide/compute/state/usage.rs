@@ -132,11 +132,11 @@ impl UsageBook {
     }
 
     pub(super) fn payer_for(&self, customer: &str, server: ServerId) -> Option<&CustomerUsage> {
-        let named = self.customers.get(customer)?;
-        named
+        let namesakes = self.customers.get(customer)?;
+        namesakes
             .iter()
             .rfind(|customer| customer.servers.contains_key(&server))
-            .or(named.last())
+            .or(namesakes.last())
     }
 
     /// Lets a customer that was just added continue the removed customer with this id.
@@ -160,7 +160,7 @@ impl UsageBook {
         if let Some(added) = self
             .customers
             .get_mut(customer)
-            .and_then(|named| named.last_mut())
+            .and_then(|namesakes| namesakes.last_mut())
         {
             added.id = id;
             added.servers = servers;
@@ -173,7 +173,7 @@ impl UsageBook {
 
     pub(in crate::decide::compute) fn add_customer(&mut self, customer: &str) {
         self.last_customer = self.last_customer.saturating_add(1);
-        let new = CustomerUsage {
+        let added = CustomerUsage {
             id: self.last_customer,
             is_removed: false,
             servers: BTreeMap::new(),
@@ -182,7 +182,7 @@ impl UsageBook {
         self.customers
             .entry(customer.to_owned())
             .or_default()
-            .push(new);
+            .push(added);
     }
 
     pub(in crate::decide::compute) fn remove_customer(&mut self, customer: &str) {
@@ -200,7 +200,7 @@ impl UsageBook {
         if let Some(customer) = self
             .customers
             .get_mut(customer)
-            .and_then(|named| named.last_mut())
+            .and_then(|namesakes| namesakes.last_mut())
         {
             customer.servers.insert(server, Month::at(at));
         }
@@ -209,13 +209,13 @@ impl UsageBook {
     /// Notes the owner of a lost cluster's server. A recovered cluster learns that only from the
     /// usage.
     fn note_lost_server(&mut self, server: &Subject, month: Month) {
-        let Some(named) = self.customers.get_mut(&server.customer) else {
+        let Some(namesakes) = self.customers.get_mut(&server.customer) else {
             return;
         };
-        if named
+        if namesakes
             .iter()
             .all(|customer| !customer.servers.contains_key(&server.id))
-            && let Some(customer) = named.last_mut()
+            && let Some(customer) = namesakes.last_mut()
         {
             customer.servers.insert(server.id, month);
         }
@@ -223,15 +223,17 @@ impl UsageBook {
 
     /// Drops the oldest month, and the servers and removed customers that only that month needed.
     fn forget_first_month(&mut self) {
-        let Some((gone, _)) = self.months.pop_first() else {
+        let Some((dropped_month, _)) = self.months.pop_first() else {
             return;
         };
-        self.customers.retain(|_, named| {
-            for customer in named.iter_mut() {
-                customer.servers.retain(|_, last| gone < *last);
+        self.customers.retain(|_, namesakes| {
+            for customer in namesakes.iter_mut() {
+                customer
+                    .servers
+                    .retain(|_, last_month| dropped_month < *last_month);
             }
-            named.retain(|customer| !customer.is_removed || !customer.servers.is_empty());
-            !named.is_empty()
+            namesakes.retain(|customer| !customer.is_removed || !customer.servers.is_empty());
+            !namesakes.is_empty()
         });
     }
 
@@ -319,7 +321,7 @@ impl UsageBook {
             servers,
         }: &UsageRecorded,
     ) {
-        let before = self.servers_recorded(*host, Day(*day));
+        let servers_before = self.servers_recorded(*host, Day(*day));
         let rows = self.months.entry(Month(*month)).or_default();
         for row in servers.iter() {
             add(rows, row.clone());
@@ -328,16 +330,16 @@ impl UsageBook {
             if *host == LOST_HOST {
                 self.note_lost_server(subject, Month(*month));
             }
-            let named = self
+            let namesakes = self
                 .customers
                 .get_mut(&subject.customer)
                 .into_iter()
                 .flatten();
-            let last = named
+            let last_month = namesakes
                 .rev()
                 .find_map(|customer| customer.servers.get_mut(&subject.id));
-            if let Some(last) = last {
-                *last = Month(*month).max(*last);
+            if let Some(last_month) = last_month {
+                *last_month = Month(*month).max(*last_month);
             }
         }
         if self.months.len() > MAX_MONTHS {
@@ -349,7 +351,8 @@ impl UsageBook {
         }
         let progress = self.hosts.entry(*host).or_default();
         progress.next_day = day.saturating_add((*is_last).into());
-        progress.begun = (!is_last).then(|| (*day, before.saturating_add(servers.len() as u32)));
+        progress.begun =
+            (!is_last).then(|| (*day, servers_before.saturating_add(servers.len() as u32)));
         let awaited = self.hosts.values().filter(|progress| !progress.is_removed);
         let slowest = awaited
             .map(|progress| Month(Day(progress.next_day).month()))
@@ -361,12 +364,12 @@ impl UsageBook {
 fn add(rows: &mut BTreeMap<(String, ServerId), ServerUsage>, row: ServerUsage) {
     let key = (row.subject.customer.clone(), row.subject.id);
     let sum = match rows.remove(&key) {
-        Some(held) if row.until < held.until => ServerUsage {
-            usage: held.usage.and(row.usage),
-            ..held
+        Some(existing) if row.until < existing.until => ServerUsage {
+            usage: existing.usage.and(row.usage),
+            ..existing
         },
-        Some(held) => ServerUsage {
-            usage: held.usage.and(row.usage),
+        Some(existing) => ServerUsage {
+            usage: existing.usage.and(row.usage),
             ..row
         },
         None => row,

@@ -46,8 +46,8 @@ const fn privilege_for(action: BatchAction) -> Privilege {
     }
 }
 
-fn refused_item(server: ServerId, why: &Refused) -> BatchItem {
-    let detail = why
+fn refused_item(server: ServerId, refusal: &Refused) -> BatchItem {
+    let detail = refusal
         .to_string()
         .chars()
         .take(MAX_REFUSAL_CHARACTERS)
@@ -55,7 +55,7 @@ fn refused_item(server: ServerId, why: &Refused) -> BatchItem {
     BatchItem {
         server,
         task: None,
-        state: BatchItemState::Refused(why.code().to_owned(), detail),
+        state: BatchItemState::Refused(refusal.code().to_owned(), detail),
     }
 }
 
@@ -113,8 +113,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn decide_for_batch(&self, asked: BatchCommand) -> Decided {
-        match asked {
+    pub(in crate::decide::compute) fn decide_for_batch(&self, command: BatchCommand) -> Decided {
+        match command {
             BatchCommand::Cancel(batch) => self.cancel_batch(batch),
             BatchCommand::Order { work, .. } if work.action == BatchAction::Update => {
                 self.rights.require(privilege_for(work.action))?;
@@ -153,14 +153,14 @@ impl Rules<'_> {
                 .all(|subject| self.rights.reaches(&subject.customer))
         };
         let open = || self.compute.open_batches();
-        let has_room = match self.is_provider() {
+        let is_below_limit = match self.is_provider() {
             true => open().count() < MAX_OPEN_BATCHES,
             false => {
                 open().count() < MAX_OPEN_BATCHES / 2
                     && open().filter(is_own).count() < MAX_BATCHES_OF_CUSTOMER
             }
         };
-        if !has_room {
+        if !is_below_limit {
             let detail = "too many batches are at work; wait for the end of one, or cancel it";
             return Err(Refused::conflict("list_full", detail.to_owned()));
         }
@@ -327,15 +327,15 @@ impl Rules<'_> {
                 .and_then(|id| self.compute.task(id))
                 .is_some_and(Task::awaits_idle)
         };
-        let most = if work.action == BatchAction::Move {
+        let max_busy = if work.action == BatchAction::Move {
             MAX_MOVING_ITEMS
         } else {
             MAX_POWER_ITEMS
         };
         (batch.running().count() < batch.most_items()
-            && batch.running().filter(is_busy).count() < most)
+            && batch.running().filter(is_busy).count() < max_busy)
             .then_some(())?;
-        let begun = match (work.action, work.idle_seconds) {
+        let decision = match (work.action, work.idle_seconds) {
             (BatchAction::Replicate | BatchAction::Backup, _) => {
                 return Some(self.next_copies(batch));
             }
@@ -351,7 +351,9 @@ impl Rules<'_> {
             (BatchAction::Move, _) => self.move_in_batch(server, work),
             (BatchAction::Update, _) => self.begin_update(server, batch),
         };
-        match begun.and_then(|events| self.refuse_start_while_suspended(&events).map(|()| events)) {
+        match decision
+            .and_then(|events| self.refuse_start_while_suspended(&events).map(|()| events))
+        {
             Ok(events) => {
                 let task = events
                     .iter()
@@ -378,7 +380,7 @@ impl Rules<'_> {
             {
                 None
             }
-            Err(why) => Some((Vec::new(), vec![refused_item(server, &why)])),
+            Err(refusal) => Some((Vec::new(), vec![refused_item(server, &refusal)])),
         }
     }
 

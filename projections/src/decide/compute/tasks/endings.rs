@@ -178,10 +178,10 @@ impl Rules<'_> {
                 // before is started again.
                 let subject = server.subject();
                 let grace_seconds = server.profile.grace_seconds;
-                let is_started = !server.is_on
+                let must_start = !server.is_on
                     && !task.is_switched_off
                     && self.compute.taken_over_by(server.id).is_none();
-                if is_started {
+                if must_start {
                     events.push(
                         ServerPowerSet {
                             subject,
@@ -251,7 +251,7 @@ impl Rules<'_> {
         let before = server.profile.clone();
         let mut after = server.profile.clone();
         let mut mac_held_by = None;
-        for then in self
+        for saved_nic in self
             .compute
             .point(server.id, point, to)
             .iter()
@@ -259,17 +259,17 @@ impl Rules<'_> {
         {
             let holder = self
                 .compute
-                .other_server_with_mac(then.mac, Some(server.id));
+                .other_server_with_mac(saved_nic.mac, Some(server.id));
             let mac = if holder.is_some() {
                 self.new_mac(&after.nics)
             } else {
-                then.mac
+                saved_nic.mac
             };
             let is_free = after.nics.iter().all(|nic| nic.mac != mac);
             if let Some(nic) = after
                 .nics
                 .iter_mut()
-                .find(|nic| nic.number == then.number && is_free)
+                .find(|nic| nic.number == saved_nic.number && is_free)
             {
                 nic.mac = mac;
                 mac_held_by = mac_held_by.or(holder.map(|holder| {
@@ -393,11 +393,11 @@ impl Rules<'_> {
         leftovers: &mut Vec<Leftover>,
     ) {
         let dataset = self.compute.dataset_of(&point);
-        let check = dataset
+        let restore_test = dataset
             .filter(|dataset| dataset.tests_each_backup)
             .map(|_| self.start_test_boot(&point));
-        let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
-        let all: Vec<&RecoveryPoint> = new
+        let new = (!matches!(restore_test, Some(Ok(_)))).then_some(&point);
+        let points: Vec<&RecoveryPoint> = new
             .into_iter()
             .chain(self.compute.peers_of(&point))
             .collect();
@@ -407,18 +407,18 @@ impl Rules<'_> {
             .map(|(_, run)| &run.settings.0);
         leftovers.extend(match (&point.purpose, destination, dataset) {
             (SnapshotPurpose::Base(_), ..) => {
-                self.points_not_kept(&all, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
+                self.points_not_kept(&points, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
             }
             (SnapshotPurpose::SentToSite(_), ..) => self.bases_displaced_by(&point),
             (_, _, Some(dataset)) => {
-                self.surplus_backups(dataset, &all, |point| self.compute.has_passed(point))
+                self.surplus_backups(dataset, &points, |point| self.compute.has_passed(point))
             }
             (_, Some(Destination::Host(_, keep) | Destination::AnyHost(keep)), None) => {
-                self.points_not_kept(&all, &(0..usize::from(*keep)).collect())
+                self.points_not_kept(&points, &(0..usize::from(*keep)).collect())
             }
             (_, Some(Destination::Dataset(_) | Destination::Site(..)) | None, None) => Vec::new(),
         });
-        let checking = match check {
+        let restore_test_events = match restore_test {
             Some(Ok(started)) => started,
             Some(Err(refused)) => {
                 let problem = Problem::new(
@@ -430,31 +430,37 @@ impl Rules<'_> {
             None => Vec::new(),
         };
         events.push(RecoveryPointKept { point }.into());
-        events.extend(checking);
+        events.extend(restore_test_events);
     }
 
-    /// The backups in `all` (newest first) that the dataset's retention rule does not keep. The
-    /// newest one that passed its check is always kept, or else the newest unchecked one.
+    /// The `backups` (newest first) that the dataset's retention rule does not keep. The newest one
+    /// that passed its check is always kept, or else the newest unchecked one.
     pub(in crate::decide::compute) fn surplus_backups(
         &self,
         dataset: &Dataset,
-        all: &[&RecoveryPoint],
+        backups: &[&RecoveryPoint],
         has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
     ) -> Vec<Leftover> {
-        if all
+        if backups
             .first()
             .is_some_and(|backup| self.compute.is_left_to_others(backup))
         {
             return Vec::new();
         }
-        self.points_not_kept(all, &self.compute.indices_kept_by(dataset, all, has_passed))
+        self.points_not_kept(
+            backups,
+            &self.compute.indices_kept_by(dataset, backups, has_passed),
+        )
     }
 
-    fn points_not_kept(&self, all: &[&RecoveryPoint], kept: &BTreeSet<usize>) -> Vec<Leftover> {
-        let surplus = all
-            .iter()
-            .enumerate()
-            .filter(|(place, point)| !kept.contains(place) && !self.is_used_by_open_task(point));
+    fn points_not_kept(
+        &self,
+        points: &[&RecoveryPoint],
+        kept_indices: &BTreeSet<usize>,
+    ) -> Vec<Leftover> {
+        let surplus = points.iter().enumerate().filter(|(index, point)| {
+            !kept_indices.contains(index) && !self.is_used_by_open_task(point)
+        });
         surplus.map(|(_, point)| snapshot(point)).collect()
     }
 }

@@ -117,29 +117,34 @@ impl Rules<'_> {
     /// before it stops the server.
     pub(super) fn with_wait_for_idle(&self, mut events: Vec<Event>, seconds: u32) -> Vec<Event> {
         let task = self.new_task_id();
-        let compute = |event: &Event| {
+        let as_compute_event = |event: &Event| {
             if let Event::Compute(event) = event {
                 Some((**event).clone())
             } else {
                 None
             }
         };
-        let steps = events.iter().filter_map(compute).find_map(|event| {
-            let ComputeEvent::TaskStarted(started) = event else {
-                return None;
-            };
-            Some(self.compute.current_steps(
-                &started.work,
-                &started.at,
-                started.subject.map(|subject| subject.id),
-            ))
-        });
+        let steps = events
+            .iter()
+            .filter_map(as_compute_event)
+            .find_map(|event| {
+                let ComputeEvent::TaskStarted(started) = event else {
+                    return None;
+                };
+                Some(self.compute.current_steps(
+                    &started.work,
+                    &started.at,
+                    started.subject.map(|subject| subject.id),
+                ))
+            });
         let Some(mut steps) = steps else {
             return events;
         };
         if let Some(stop) = steps.iter().position(|step| *step == Step::Stop) {
             steps.insert(stop, Step::AwaitIdle);
-            events.retain(|event| !matches!(compute(event), Some(ComputeEvent::TaskPlanned(_))));
+            events.retain(|event| {
+                !matches!(as_compute_event(event), Some(ComputeEvent::TaskPlanned(_)))
+            });
             events.push(
                 TaskPlanned {
                     task,

@@ -81,14 +81,14 @@ impl Compute {
     /// its recovery points leaves one on the former host. A live move takes no snapshot, so it
     /// needs an incremental base for that, which a server lacks after a change of its pool.
     fn loses_point_if_live(&self, server: &Server, to: HostId) -> bool {
-        let mut here = self
+        let mut points_in_own_pool = self
             .points_of(server.id)
             .iter()
             .filter(|point| point.place == server.place);
         !self.is_shared(&server.place)
             && self.replicas(server).any(|point| point.place.host == to)
-            && !here
-                .any(|point| matches!(&point.purpose, SnapshotPurpose::Base(of) if of.host == to))
+            && !points_in_own_pool
+                .any(|point| matches!(&point.purpose, SnapshotPurpose::Base(target) if target.host == to))
     }
 
     /// Whether a server is moved live by default. If its address would follow late or change, the
@@ -126,9 +126,12 @@ impl Rules<'_> {
         events.retain(
             |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::TaskPlanned(_))),
         );
-        let is_asked = self.compute.is_checked_around_move(server);
-        let mut steps = first_steps(is_asked);
-        steps.extend(last_steps(self.compute.is_shared(&server.place), is_asked));
+        let checks_service = self.compute.is_checked_around_move(server);
+        let mut steps = first_steps(checks_service);
+        steps.extend(last_steps(
+            self.compute.is_shared(&server.place),
+            checks_service,
+        ));
         events.push(
             TaskPlanned {
                 task: self.new_task_id(),
@@ -273,10 +276,10 @@ fn check_arrival(task: &Task, also_done: &[Step], cause: Problem) -> Event {
         .iter()
         .map(|done| done.step)
         .chain(also_done.iter().copied());
-    let is_asked = task.steps().contains(&Step::AwaitService);
+    let checks_service = task.steps().contains(&Step::AwaitService);
     let steps = done
         .chain([Step::CheckArrival])
-        .chain(last_steps(task.keeps_volume(), is_asked))
+        .chain(last_steps(task.keeps_volume(), checks_service))
         .collect();
     TaskPlanned {
         task: task.id,

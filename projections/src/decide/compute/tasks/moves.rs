@@ -90,11 +90,11 @@ impl Compute {
             return None;
         }
         let server = self.server(task.server()?)?;
-        let there = self
+        let points_on_target = self
             .points_of(server.id)
             .iter()
             .filter(|point| point.place.host == to.host);
-        let of_tasks = there.filter_map(|point| {
+        let replica_purposes = points_on_target.filter_map(|point| {
             let SnapshotPurpose::Replica(name) = &point.purpose else {
                 return None;
             };
@@ -103,7 +103,7 @@ impl Compute {
                 self.plan(name)?.failover_of(server) == FailoverMode::Automatic,
             ))
         });
-        let (purpose, _) = of_tasks.max_by_key(|(_, is_automatic)| *is_automatic)?;
+        let (purpose, _) = replica_purposes.max_by_key(|(_, is_automatic)| *is_automatic)?;
         (self.has(Feature::PointAfterMove) && !self.is_removed(task.at.host)).then_some(purpose)
     }
 }
@@ -119,9 +119,9 @@ impl Rules<'_> {
         };
         if done == Step::SecondSend {
             // Drop the first snapshot early: each snapshot of a VM takes as much space as its disk.
-            let first = [&task.at, to]
+            let first_snapshots = [&task.at, to]
                 .map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point())));
-            return self.mark_for_removal(Some(task.id), first.into());
+            return self.mark_for_removal(Some(task.id), first_snapshots.into());
         }
         // The target must own the server before starting it, or it would get no lease to run it.
         Vec::from_iter(
@@ -218,13 +218,13 @@ impl Rules<'_> {
             return;
         }
         // The former host keeps only the base snapshots that it shares with the new host.
-        let is_spent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&task.at));
-        let there = self
+        let is_spent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Base(target) if target != to || self.compute.is_shared(&task.at));
+        let points_at_source = self
             .compute
             .points_of(server.id)
             .iter()
             .filter(|point| point.place == task.at);
-        leftovers.extend(there.filter(is_spent).map(snapshot));
+        leftovers.extend(points_at_source.filter(is_spent).map(snapshot));
         for point in self.points_left_by_move(task, server, to) {
             leftovers.retain(|leftover| *leftover != snapshot(&point));
             events.push(RecoveryPointKept { point }.into());
@@ -243,7 +243,7 @@ impl Rules<'_> {
             return Vec::new();
         };
         let points = self.compute.points_of(server.id);
-        let Some(taken) = task.result_of(Step::LastSnapshot) else {
+        let Some(last_snapshot) = task.result_of(Step::LastSnapshot) else {
             let is_base = |point: &&RecoveryPoint| {
                 point.place == task.at && point.purpose == SnapshotPurpose::Base(to.clone())
             };
@@ -255,7 +255,7 @@ impl Rules<'_> {
         let stopped_at = self
             .compute
             .taken_over_by(server.id)
-            .map_or(taken.at, |away| away.since);
+            .map_or(last_snapshot.at, |away| away.since);
         let id = task.last_point();
         let taken_at = self.to_clock_time(stopped_at);
         let profile = server.profile.clone();

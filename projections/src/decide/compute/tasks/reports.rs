@@ -175,11 +175,11 @@ impl Rules<'_> {
         let is_same = match (&server.condition.0, &condition) {
             // Compare only the codes: the text may differ at every attempt, and each new log entry
             // would trigger another attempt.
-            (Condition::Failed(known), Condition::Failed(found)) => known.code == found.code,
-            (known, found) => known == found,
+            (Condition::Failed(known), Condition::Failed(reported)) => known.code == reported.code,
+            (known, reported) => known == reported,
         };
-        let is_news = !server.is_reconciled || !is_same;
-        is_news.then(|| {
+        let should_record = !server.is_reconciled || !is_same;
+        should_record.then(|| {
             vec![
                 ServerObserved {
                     subject: server.subject(),
@@ -218,11 +218,11 @@ impl Rules<'_> {
         }
         // The kernel disconnects a server that its engine service fails to stop, so the takeover
         // waits for the end of the lease instead.
-        let outwaits =
+        let waits_for_lease_end =
             self.compute.may_lapse(task) && self.compute.leases_of(task.at.host).policy.unplugs;
         if reporter != task.host()
             || self.removed_target(task).is_some()
-            || (outwaits && result.is_err())
+            || (waits_for_lease_end && result.is_err())
         {
             return None;
         }
@@ -238,9 +238,9 @@ impl Rules<'_> {
                 Ok(output) => self.step_done_events(task, step, output),
                 Err(Problem { code, detail }) => {
                     let problem = Problem::new(code, detail);
-                    let may_pass =
+                    let is_retryable =
                         is_transient(code) || self.compute.is_overtaken_by_failover(task, code);
-                    match task.failures < RETRIES && may_pass && step != Step::RunCommand {
+                    match task.failures < RETRIES && is_retryable && step != Step::RunCommand {
                         true => vec![
                             TaskStepFailed {
                                 task: task.id,
@@ -400,23 +400,24 @@ impl Rules<'_> {
             .into(),
         ];
         if let Some(id) = leftover.remains.kept_as() {
-            let mut rest = Vec::new();
+            let mut still_to_remove = Vec::new();
             if let LeftoverKind::Diverged(epoch, _) = leftover.remains {
-                rest.push(LeftoverKind::Volume(epoch));
+                still_to_remove.push(LeftoverKind::Volume(epoch));
             }
-            let kept = if is_kept {
+            let kept_event = if is_kept {
                 self.keep_left_behind(&leftover, id, task)
             } else {
                 None
             };
-            match kept {
-                Some(kept) => events.push(kept),
-                None => rest.push(LeftoverKind::Snapshot(id)),
+            match kept_event {
+                Some(kept_event) => events.push(kept_event),
+                None => still_to_remove.push(LeftoverKind::Snapshot(id)),
             }
             events.extend(
                 self.mark_for_removal(
                     task,
-                    rest.into_iter()
+                    still_to_remove
+                        .into_iter()
                         .map(|remains| Leftover {
                             remains,
                             ..leftover.clone()
@@ -466,22 +467,22 @@ impl Rules<'_> {
         } else {
             None
         };
-        let (to, doer) = match takeover_target {
+        let (to, performing_host) = match takeover_target {
             // A takeover does not need its source host, unless that host has reported a failed
             // stop.
             Some(to) => (Some(to.host), (task.failures > 0).then(|| task.host())),
             None => (self.removed_target(task), Some(task.host())),
         };
         let is_long_ago = |since| self.now.log.since(since) >= INACTIVE_HOST_TIMEOUT;
-        let awaited = self.compute.host_with_blocking_leftover(task);
-        let mut needed = [to, doer, awaited].into_iter().flatten();
+        let blocking_host = self.compute.host_with_blocking_leftover(task);
+        let mut needed = [to, performing_host, blocking_host].into_iter().flatten();
         if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {
             return Some(self.host_inactive_problem(lost));
         }
         if !is_long_ago(task.started_at) {
             return None;
         }
-        let host = awaited?;
+        let host = blocking_host?;
         let missing = self.compute.capabilities_of(host).err()?;
         Some(Problem::new(
             ProblemCode::EnginesUnreachable,
@@ -502,8 +503,8 @@ impl Rules<'_> {
         // Skip hosts that still have to remove an earlier attempt's volume: once they have seen a
         // later epoch, they would refuse that removal.
         let is_clean = |host| {
-            let mut left = self.compute.leftovers.keys();
-            !left.any(|leftover| {
+            let mut leftovers = self.compute.leftovers.keys();
+            !leftovers.any(|leftover| {
                 (Some(leftover.server), leftover.place.host) == (task.server(), host)
             })
         };

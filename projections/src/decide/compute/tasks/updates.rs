@@ -147,17 +147,17 @@ impl Compute {
 
     /// When the cluster removes a snapshot automatically.
     pub fn expiry_of(&self, point: &RecoveryPoint) -> Option<Timestamp> {
-        let is_ours = matches!(point.purpose, SnapshotPurpose::Labelled(_))
+        let is_update_snapshot = matches!(point.purpose, SnapshotPurpose::Labelled(_))
             && self.facts(point)?.is_before_update;
-        is_ours.then(|| point.taken_at.after(SNAPSHOT_LASTS))
+        is_update_snapshot.then(|| point.taken_at.after(SNAPSHOT_LASTS))
     }
 
     pub(in crate::decide::compute) fn expired_snapshots(
         &self,
         now: Timestamp,
     ) -> impl Iterator<Item = &RecoveryPoint> {
-        let all = self.servers().flat_map(|server| self.points_of(server.id));
-        all.filter(move |point| self.expiry_of(point).is_some_and(|at| at <= now))
+        let points = self.servers().flat_map(|server| self.points_of(server.id));
+        points.filter(move |point| self.expiry_of(point).is_some_and(|at| at <= now))
     }
 
     /// The keys of the commands that may still run, and of the outputs that are still shown.
@@ -169,8 +169,10 @@ impl Compute {
             .batches()
             .flat_map(|batch| batch.updated_by.values())
             .filter_map(|id| self.task(*id));
-        let shown = tasks.filter(|task| self.snapshot_before(task).is_some());
-        commands.chain(shown.filter_map(|task| Some(task.command_run()?.output.as_ref()?.key)))
+        let with_visible_output = tasks.filter(|task| self.snapshot_before(task).is_some());
+        commands.chain(
+            with_visible_output.filter_map(|task| Some(task.command_run()?.output.as_ref()?.key)),
+        )
     }
 }
 
@@ -487,7 +489,7 @@ impl Rules<'_> {
     /// Describes how a server's rollback has ended; `None` while it is still running.
     fn end_of_rollback(&self, rollback: &Task, server: &Server) -> Option<String> {
         let name = &server.profile.name;
-        let kept = rollback.label().unwrap_or_default();
+        let label = rollback.label().unwrap_or_default();
         let ended = end_of(rollback)?;
         Some(if let BatchItemState::Failed(why) = ended {
             format!("{name} could not be rolled back: {why}")
@@ -496,7 +498,7 @@ impl Rules<'_> {
         } else if let BatchItemState::Failed(why) = self.end_of_power(server.id, server.is_on)? {
             format!("{name} was rolled back, but does not start: {why}")
         } else {
-            format!("{name} was rolled back, and the snapshot {kept} keeps its newer data")
+            format!("{name} was rolled back, and the snapshot {label} keeps its newer data")
         })
     }
 

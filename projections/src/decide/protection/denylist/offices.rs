@@ -32,8 +32,8 @@ pub(super) fn narrowed(
     if model.compute.sender_of(address).is_some() {
         return Some((offence, None));
     }
-    let known_source = |scope| model.known_sources.within(network_of(address, scope), at);
-    let is_known_source = |scope| known_source(scope).next().is_some();
+    let known_sources_in = |scope| model.known_sources.within(network_of(address, scope), at);
+    let is_known_source = |scope| known_sources_in(scope).next().is_some();
     let site = PhonesSpared::source_of(address);
     let site_scope = Scope::Prefix(SITE_PREFIX);
     let (source, scope) = match offence.scope {
@@ -58,11 +58,11 @@ pub(super) fn narrowed(
         ));
     }
     // An empty list must not replace that of a block in force.
-    let mut held = model.addresses.blocks.at_systems(address, at);
+    let mut block = model.addresses.blocks.at_systems(address, at);
     let may_have_phones = offence.scope == scope
-        || known_source(scope).any(|pair| pair.system == victim)
-        || held.any(|held| (held.scope, held.system) == (scope, Some(victim)));
-    let nobody = PhonesSpared {
+        || known_sources_in(scope).any(|pair| pair.system == victim)
+        || block.any(|block| (block.scope, block.system) == (scope, Some(victim)));
+    let empty_list = PhonesSpared {
         source,
         system: victim,
         phones: Vec::new(),
@@ -73,7 +73,7 @@ pub(super) fn narrowed(
             scope,
             ..offence
         },
-        Some(nobody),
+        Some(empty_list),
     ))
 }
 
@@ -100,11 +100,11 @@ pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<De
             )
         }
     };
-    let mut held = model.addresses.blocks.at_systems(source, at);
-    let pays = held.any(|held| {
-        (held.scope, held.system) == (scope, Some(victim)) && sanction <= held.sanction
+    let mut existing = model.addresses.blocks.at_systems(source, at);
+    let is_already_blocked = existing.any(|existing| {
+        (existing.scope, existing.system) == (scope, Some(victim)) && sanction <= existing.sanction
     });
-    if pays {
+    if is_already_blocked {
         None
     } else {
         dynamic_block(model, offence, sanction, until, 0)

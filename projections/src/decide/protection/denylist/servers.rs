@@ -18,16 +18,16 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
     if model.compute.is_outgoing(source, victim) {
         return None;
     }
-    let held = model
+    let current_block = model
         .addresses
         .blocks
         .strongest(source, at)
-        .filter(|held| held.is_firm());
+        .filter(|current_block| current_block.is_firm());
     let is_listed = matches!(
         model.verdict(source, at),
         Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }
     );
-    if is_listed || held.is_some_and(|held| !held.detail.is_dynamic) {
+    if is_listed || current_block.is_some_and(|current_block| !current_block.detail.is_dynamic) {
         return None;
     }
     let due = if offence.due == DueBlock::Block {
@@ -41,7 +41,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
         closed: Closed::of(offence.scope, due),
     };
     let is_new = !model.addresses.pairs.covers(pair, at);
-    match (pair.closed, held) {
+    match (pair.closed, current_block) {
         (Closed::SourcePort(_) | Closed::SipPorts, _) if !is_new => None,
         (Closed::SourcePort(port), _) => {
             let (sanction, until) = port_block_detail(model, &offence, port, at);
@@ -72,15 +72,15 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
             },
             at,
         ),
-        (Closed::BlockPorts, Some(held)) => {
+        (Closed::BlockPorts, Some(current_block)) => {
             let extended = if model.settings.is_flat() {
                 None
             } else {
-                escalation::extended_until(held.detail.length, held.until, at)
+                escalation::extended_until(current_block.detail.length, current_block.until, at)
             };
-            let until = extended.or(is_new.then_some(held.until))?;
+            let until = extended.or(is_new.then_some(current_block.until))?;
             let offence = Offence {
-                block: held.id,
+                block: current_block.id,
                 scope: Scope::Address,
                 ..offence
             };
@@ -89,7 +89,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
                 offence,
                 Sanction::Block,
                 until,
-                held.detail.block_count,
+                current_block.detail.block_count,
             )
         }
     }

@@ -142,7 +142,7 @@ fn fold(log: &[(u64, Event)]) -> KnownSources {
 
 /// Source, system, accounts and partnership of each pair.
 fn rows(known_sources: &KnownSources, now: u64) -> Vec<(u8, u8, u8, bool)> {
-    let last = |address| {
+    let last_octet = |address| {
         if let IpAddr::V4(address) = address {
             address.octets()[3]
         } else {
@@ -151,8 +151,8 @@ fn rows(known_sources: &KnownSources, now: u64) -> Vec<(u8, u8, u8, bool)> {
     };
     let row = |pair: KnownSourceState| {
         (
-            last(pair.source),
-            last(pair.system),
+            last_octet(pair.source),
+            last_octet(pair.system),
             pair.accounts,
             pair.is_partner,
         )

@@ -54,8 +54,8 @@ impl Dictionary for Addresses {
 impl Addresses {
     /// Indexes of the matching addresses.
     pub(super) fn fitting(&self, filter: &TextFilter) -> Vec<u16> {
-        let before_v6 = self.v4.len();
-        let places = match filter.network() {
+        let v4_count = self.v4.len();
+        let indexes = match filter.network() {
             Some(IpNet::V4(network)) => {
                 let first = network.network().to_bits();
                 let last = network.broadcast().to_bits();
@@ -66,19 +66,19 @@ impl Addresses {
                 let first = network.network().to_bits();
                 let last = network.broadcast().to_bits();
                 let end = self.v6.partition_point(|address| *address <= last);
-                before_v6 + self.v6.partition_point(|address| *address < first)..before_v6 + end
+                v4_count + self.v6.partition_point(|address| *address < first)..v4_count + end
             }
             None if !filter.can_be_in_an_address() => return Vec::new(),
             None => {
-                let all = 0..before_v6 + self.v6.len();
-                let fits = |place: &usize| {
-                    self.item(*place)
+                let all = 0..v4_count + self.v6.len();
+                let fits = |index: &usize| {
+                    self.item(*index)
                         .is_some_and(|address| filter.matches_address(address))
                 };
                 return all.filter(fits).map(short).collect();
             }
         };
-        places.map(short).collect()
+        indexes.map(short).collect()
     }
 }
 
@@ -100,8 +100,8 @@ mod tests {
             .iter()
             .map(|address| address.parse().unwrap())
             .collect();
-        let held = Addresses::of(&parsed);
-        for typed in [
+        let dictionary = Addresses::of(&parsed);
+        for search_text in [
             "192.0.2.0/24",
             "0.0.0.0/0",
             "::/0",
@@ -112,12 +112,12 @@ mod tests {
             "192.0.2.9/32",
             "x",
         ] {
-            let filter = TextFilter::new(typed).unwrap();
+            let filter = TextFilter::new(search_text).unwrap();
             let expected = (0..)
                 .zip(&parsed)
                 .filter(|(_, address)| filter.matches_address(**address));
-            let expected: Vec<u16> = expected.map(|(place, _)| place).collect();
-            assert_eq!(held.fitting(&filter), expected, "{typed}");
+            let expected: Vec<u16> = expected.map(|(index, _)| index).collect();
+            assert_eq!(dictionary.fitting(&filter), expected, "{search_text}");
         }
     }
 }

@@ -82,15 +82,16 @@ impl AttackLog {
         std::iter::once(codec::encode_named(&self.outline())).chain(parts)
     }
 
-    /// Decodes the output of [`AttackLog::frames`]. Parts in `held` are shared instead of decoded.
+    /// Decodes the output of [`AttackLog::frames`]. Parts in `known_parts` are shared instead of
+    /// decoded.
     pub(crate) fn from_frames<E: From<StateError>>(
-        held: &[Part],
-        mut next: impl FnMut() -> Result<Vec<u8>, E>,
+        known_parts: &[Part],
+        mut next_frame: impl FnMut() -> Result<Vec<u8>, E>,
     ) -> Result<Self, E> {
-        let outline: Outline = codec::decode_named(&next()?)?;
+        let outline: Outline = codec::decode_named(&next_frame()?)?;
         outline.fill(|name| {
-            let frame = next()?;
-            match held.iter().find(|part| part.name() == name) {
+            let frame = next_frame()?;
+            match known_parts.iter().find(|part| part.name() == name) {
                 Some(part) => Ok(part.clone()),
                 None => Ok(Part(Arc::new(codec::decode_named(&frame)?))),
             }
@@ -99,12 +100,12 @@ impl AttackLog {
 
     /// Everything except the parts, as an [`Outline`].
     pub(in crate::read) fn outline(&self) -> impl Serialize {
-        let place = |segment| match is_apart(segment) {
+        let storage_of = |segment| match is_apart(segment) {
             true => SegmentStorage::Apart(Part(Arc::clone(segment)).name()),
             false => SegmentStorage::Here(segment.as_ref()),
         };
         OutlineData {
-            segments: self.segments.iter().map(place).collect(),
+            segments: self.segments.iter().map(storage_of).collect(),
             gone: self.gone,
             tail: self
                 .tail
@@ -134,19 +135,19 @@ impl Outline {
             text_bytes,
             dropped,
         }) = self;
-        let segment = |place| match place {
-            SegmentStorage::Here(segment) => Ok(Arc::new(segment)),
-            SegmentStorage::Apart(name) => find(name).map(|Part(segment)| segment),
+        let load_segment = |storage| match storage {
+            SegmentStorage::Here(load_segment) => Ok(Arc::new(load_segment)),
+            SegmentStorage::Apart(name) => find(name).map(|Part(load_segment)| load_segment),
         };
         let segments = segments
             .into_iter()
-            .map(segment)
+            .map(load_segment)
             .collect::<Result<Vec<_>, _>>()?;
-        let held = segments
+        let stored_rows = segments
             .iter()
-            .map(|segment| segment.len())
+            .map(|load_segment| load_segment.len())
             .fold(tail.len(), usize::saturating_add);
-        let rows = held.saturating_sub(gone);
+        let rows = stored_rows.saturating_sub(gone);
         let tail = tail.into_iter().map(Arc::new).collect();
         Ok(AttackLog {
             segments,

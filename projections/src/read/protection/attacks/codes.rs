@@ -22,8 +22,8 @@ pub(super) enum Codes {
 
 /// Converts an index in a segment to `u16`, into which it always fits.
 #[inline]
-pub(super) fn short(place: usize) -> u16 {
-    u16::try_from(place).unwrap_or(u16::MAX)
+pub(super) fn short(index: usize) -> u16 {
+    u16::try_from(index).unwrap_or(u16::MAX)
 }
 
 impl Codes {
@@ -53,16 +53,16 @@ impl Codes {
         }
     }
 
-    /// Calls `see` with the code of each row in a range.
+    /// Calls `visit` with the code of each row in a range.
     #[inline]
-    pub(super) fn for_each(&self, range: Range<usize>, mut see: impl FnMut(usize)) {
+    pub(super) fn for_each(&self, range: Range<usize>, mut visit: impl FnMut(usize)) {
         match self {
             Self::Few(codes) => part(codes, range)
                 .iter()
-                .for_each(|code| see(usize::from(*code))),
+                .for_each(|code| visit(usize::from(*code))),
             Self::Many(codes) => part(codes, range)
                 .iter()
-                .for_each(|code| see(usize::from(*code))),
+                .for_each(|code| visit(usize::from(*code))),
         }
     }
 
@@ -100,18 +100,18 @@ impl Codes {
     /// Marks the rows whose code is within a run. The first mark belongs to row `from`.
     pub(super) fn mark_run(&self, run: &RangeInclusive<u16>, from: usize, marks: &mut [u8]) {
         let range = from..from.saturating_add(marks.len());
-        let least = *run.start();
+        let min_code = *run.start();
         let width = run.end() - run.start();
         match self {
             Self::Few(codes) => {
-                let [least, _] = least.to_le_bytes();
+                let [min_code, _] = min_code.to_le_bytes();
                 let [width, _] = width.to_le_bytes();
                 mark(part(codes, range), marks, |code| {
-                    code.wrapping_sub(least) <= width
+                    code.wrapping_sub(min_code) <= width
                 });
             }
             Self::Many(codes) => mark(part(codes, range), marks, |code| {
-                code.wrapping_sub(least) <= width
+                code.wrapping_sub(min_code) <= width
             }),
         }
     }
@@ -142,17 +142,17 @@ fn counts<T: Copy + Into<usize>>(codes: &[T], values: usize) -> Vec<u32> {
     // Adjacent rows often have the same value. Several sets of counters keep their increments from
     // depending on each other.
     const LANES: usize = 4;
-    let laned = if codes.len() / LANES < values {
+    let values_per_lane = if codes.len() / LANES < values {
         0
     } else {
         values
     };
-    let (groups, rest) = if laned == 0 {
+    let (groups, rest) = if values_per_lane == 0 {
         (&[][..], codes)
     } else {
         codes.as_chunks::<LANES>()
     };
-    let mut lanes = vec![[0_u32; LANES]; laned];
+    let mut lanes = vec![[0_u32; LANES]; values_per_lane];
     for group in groups {
         for (lane, code) in group.iter().enumerate() {
             if let Some(count) = lanes

@@ -64,8 +64,8 @@ impl<D: Dictionary> Column<D> {
     {
         let mut distinct = Distinct::with_capacity(items.len());
         let mut codes: Vec<u16> = items.map(|item| short(distinct.place(item))).collect();
-        let (values, sorted) = distinct.into_sorted();
-        replace(&mut codes, &sorted);
+        let (values, sorted_indexes) = distinct.into_sorted();
+        replace(&mut codes, &sorted_indexes);
         Self::new(&values, codes, lookup)
     }
 
@@ -73,23 +73,23 @@ impl<D: Dictionary> Column<D> {
     pub(super) fn join(parts: &[(&Self, Range<usize>)], lookup: Lookup) -> Self {
         let mut distinct =
             Distinct::with_capacity(parts.iter().map(|(part, _)| part.rows.values()).sum());
-        let mut places = Vec::with_capacity(parts.len());
+        let mut code_maps = Vec::with_capacity(parts.len());
         for (Self { values, rows }, range) in parts {
-            places.push(list_used(
+            code_maps.push(list_used(
                 values,
                 &rows.counts(range.clone()),
                 &mut distinct,
             ));
         }
-        let (values, sorted) = distinct.into_sorted();
-        places
+        let (values, sorted_indexes) = distinct.into_sorted();
+        code_maps
             .iter_mut()
-            .for_each(|places| replace(places, &sorted));
+            .for_each(|code_maps| replace(code_maps, &sorted_indexes));
         let codes = recoded(
             parts
                 .iter()
                 .map(|(part, range)| (&part.rows.codes, range.clone())),
-            &places,
+            &code_maps,
         );
         Self::new(&values, codes, lookup)
     }
@@ -128,7 +128,7 @@ pub(super) fn list_used<'a, D: Dictionary>(
     rows: &[u32],
     distinct: &mut Distinct<D::Item<'a>>,
 ) -> Vec<u16> {
-    let place = |(code, rows): (usize, &u32)| {
+    let index_of = |(code, rows): (usize, &u32)| {
         if *rows == 0 {
             return 0;
         }
@@ -136,24 +136,26 @@ pub(super) fn list_used<'a, D: Dictionary>(
             .item(code)
             .map_or(0, |item| short(distinct.place(item)))
     };
-    rows.iter().enumerate().map(place).collect()
+    rows.iter().enumerate().map(index_of).collect()
 }
 
 /// Concatenates the codes of several parts, translating each part's codes by its own table.
 pub(super) fn recoded<'a>(
     parts: impl Iterator<Item = (&'a Codes, Range<usize>)> + Clone,
-    new: &[Vec<u16>],
+    code_maps: &[Vec<u16>],
 ) -> Vec<u16> {
     let mut all = Vec::with_capacity(parts.clone().map(|(_, range)| range.len()).sum());
     parts
-        .zip(new)
-        .for_each(|((codes, range), new)| codes.recode(range, new, &mut all));
+        .zip(code_maps)
+        .for_each(|((codes, range), code_maps)| codes.recode(range, code_maps, &mut all));
     all
 }
 
-fn replace(codes: &mut [u16], new: &[usize]) {
+fn replace(codes: &mut [u16], new_codes: &[usize]) {
     for code in codes {
-        *code = new.get(usize::from(*code)).map_or(0, |new| short(*new));
+        *code = new_codes
+            .get(usize::from(*code))
+            .map_or(0, |new_codes| short(*new_codes));
     }
 }
 
@@ -165,12 +167,12 @@ mod tests {
     fn joined_columns_drop_unused_values() {
         let numbers =
             |range: Range<u32>| range.map(|number| (number * 7) % 600).collect::<Vec<_>>();
-        let one = numbers(0..700);
-        let two = numbers(700..1_000);
+        let first = numbers(0..700);
+        let second = numbers(700..1_000);
         let column = |items: &[u32]| Column::<Vec<u32>>::of(items.iter().copied(), Lookup::ByValue);
-        let parts = (column(&one), column(&two));
+        let parts = (column(&first), column(&second));
         let joined = Column::join(&[(&parts.0, 650..700), (&parts.1, 0..100)], Lookup::ByValue);
-        let expected: Vec<u32> = one[650..].iter().chain(&two[..100]).copied().collect();
+        let expected: Vec<u32> = first[650..].iter().chain(&second[..100]).copied().collect();
         let read: Vec<u32> = (0..150).map(|row| joined.get(row).unwrap()).collect();
         assert_eq!(read, expected);
         assert_eq!(joined.rows.values(), 150);

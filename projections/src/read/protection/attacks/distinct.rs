@@ -41,15 +41,15 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
         })
     }
 
-    /// The index of a known value. An unknown one gets a slot for `place`, if one is free.
+    /// The index of a known value. An unknown one gets a slot for `index`, if one is free.
     #[inline(always)]
-    fn find_or_claim(&mut self, value: T, place: usize) -> Option<usize> {
+    fn find_or_claim(&mut self, value: T, index: usize) -> Option<usize> {
         let first = first_slot(value);
         let mask = self.slots.len() - 1;
         for probe in 0..MAX_PROBES {
             let slot = self.slots.get_mut(first.wrapping_add(probe) & mask)?;
             let Some(known) = (*slot as usize).checked_sub(1) else {
-                *slot = u32::try_from(place + 1).unwrap_or_default();
+                *slot = u32::try_from(index + 1).unwrap_or_default();
                 return None;
             };
             if self.values.get(known) == Some(&value) {
@@ -62,11 +62,11 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
     #[cold]
     fn grow(&mut self) {
         self.slots = vec![0; 4 * self.slots.len()];
-        for place in 0..self.values.len() {
+        for index in 0..self.values.len() {
             self.values
-                .get(place)
+                .get(index)
                 .copied()
-                .and_then(|value| self.find_or_claim(value, place));
+                .and_then(|value| self.find_or_claim(value, index));
         }
     }
 
@@ -81,16 +81,16 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
         // Sorted dictionaries leave sorted runs, on which a stable sort is fastest.
         listed.sort_by_key(|(value, _)| *value);
         let mut sorted = Vec::with_capacity(listed.len());
-        let mut places = vec![0; listed.len()];
-        for (value, place) in listed {
+        let mut sorted_indexes = vec![0; listed.len()];
+        for (value, index) in listed {
             if sorted.last() != Some(&value) {
                 sorted.push(value);
             }
-            if let Some(new) = places.get_mut(place) {
+            if let Some(new) = sorted_indexes.get_mut(index) {
                 *new = sorted.len() - 1;
             }
         }
-        (sorted, places)
+        (sorted, sorted_indexes)
     }
 }
 
@@ -114,36 +114,46 @@ mod tests {
     fn values_keep_their_places_while_the_list_grows() {
         let values = (0..20_000_u32).map(|number| number * 7 % 3_000);
         let mut distinct = Distinct::with_capacity(0);
-        let places: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
+        let indexes: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
         assert!(
             distinct.values.len() < 3_100,
             "{} listed",
             distinct.values.len()
         );
         assert!(
-            places
+            indexes
                 .iter()
-                .map(|place| distinct.values[*place])
+                .map(|index| distinct.values[*index])
                 .eq(values.clone())
         );
-        let (sorted, moved) = distinct.into_sorted();
+        let (sorted, sorted_indexes) = distinct.into_sorted();
         assert!(sorted.iter().copied().eq(0..3_000));
-        assert!(places.iter().map(|place| sorted[moved[*place]]).eq(values));
+        assert!(
+            indexes
+                .iter()
+                .map(|index| sorted[sorted_indexes[*index]])
+                .eq(values)
+        );
     }
 
     #[test]
     fn colliding_values_cost_few_comparisons_and_are_sorted_once_each() {
         let values = (0..4_000).map(|number| Colliding(number % 1_000));
         let mut distinct = Distinct::with_capacity(1_000);
-        let places: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
+        let indexes: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
         assert!(
             COMPARED.get() <= 2 * MAX_PROBES * 4_000,
             "{} comparisons",
             COMPARED.get()
         );
-        let (sorted, moved) = distinct.into_sorted();
+        let (sorted, sorted_indexes) = distinct.into_sorted();
         assert!(sorted.iter().copied().eq((0..1_000).map(Colliding)));
-        assert!(places.iter().map(|place| sorted[moved[*place]]).eq(values));
+        assert!(
+            indexes
+                .iter()
+                .map(|index| sorted[sorted_indexes[*index]])
+                .eq(values)
+        );
     }
 
     /// A number whose hash collides with all others. It counts how often it is compared.

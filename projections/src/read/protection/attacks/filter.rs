@@ -110,8 +110,8 @@ impl AttackFilter {
         let oldest = now.before(ATTACKS_KEPT_FOR);
         // Attacks are kept for less than `ATTACKS_KEPT_FOR`, a limit that cannot apply close to the
         // epoch.
-        let is_near = now < Timestamp::ZERO.after(ATTACKS_KEPT_FOR);
-        let since = if is_near {
+        let is_near_epoch = now < Timestamp::ZERO.after(ATTACKS_KEPT_FOR);
+        let since = if is_near_epoch {
             oldest
         } else {
             Timestamp::from_nanos(oldest.nanos().saturating_add(1))
@@ -298,10 +298,9 @@ fn condition(
         colon.and_then(|colon| Some((word.get(..colon)?, word.get(colon.saturating_add(1)..)?)));
     let field = if is_address_like(word) { None } else { field };
     let Some((field, value)) = field else {
-        let named = |text: &TextFilter| hosts_with(hosts, |name| text.matches_name(name));
-        return Ok(
-            TextFilter::new(word).map(|text| Condition::Anywhere(text.clone(), named(&text)))
-        );
+        let matching_hosts = |text: &TextFilter| hosts_with(hosts, |name| text.matches_name(name));
+        return Ok(TextFilter::new(word)
+            .map(|text| Condition::Anywhere(text.clone(), matching_hosts(&text))));
     };
     let Some(text) = TextFilter::new(value) else {
         return Ok(None);
@@ -364,18 +363,18 @@ fn country(value: &str) -> Result<Option<Country>, String> {
 
 /// A host by its name or its number.
 fn host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> {
-    let mut named = hosts_with(hosts, |name| name.eq_ignore_ascii_case(value));
-    if named.is_empty() {
-        named = value.parse().map(HostId::new).into_iter().collect();
+    let mut matching_hosts = hosts_with(hosts, |name| name.eq_ignore_ascii_case(value));
+    if matching_hosts.is_empty() {
+        matching_hosts = value.parse().map(HostId::new).into_iter().collect();
     }
-    if named.is_empty() {
+    if matching_hosts.is_empty() {
         let names: Vec<&str> = hosts.iter().map(|(_, name)| name.as_str()).collect();
         return Err(format!(
             "no host has that name; choose one of {}",
             names.join(", ")
         ));
     }
-    Ok(named)
+    Ok(matching_hosts)
 }
 
 /// The telephone systems with exactly this name or customer. If there are none, those whose name or
@@ -395,14 +394,14 @@ fn system(
     }
     // A search text has lost its quotes.
     let wanted = value.to_lowercase();
-    let has_it = |endpoint: &Endpoint| {
+    let matches_exactly = |endpoint: &Endpoint| {
         let shown = TextFilter::shown(field(endpoint).as_bytes());
         shown
             .chars()
             .filter(|character| *character != '"')
             .eq(wanted.chars())
     };
-    let mut ranges = endpoints.ranges_of(has_it);
+    let mut ranges = endpoints.ranges_of(matches_exactly);
     if ranges.is_empty() {
         ranges = endpoints.ranges_of(|endpoint| text.matches_text(field(endpoint)));
     }
@@ -412,10 +411,10 @@ fn system(
     }
 }
 
-fn hosts_with(hosts: &[(HostId, String)], is_meant: impl Fn(&str) -> bool) -> Vec<HostId> {
+fn hosts_with(hosts: &[(HostId, String)], name_matches: impl Fn(&str) -> bool) -> Vec<HostId> {
     hosts
         .iter()
-        .filter(|(_, name)| is_meant(name))
+        .filter(|(_, name)| name_matches(name))
         .map(|(host, _)| *host)
         .collect()
 }

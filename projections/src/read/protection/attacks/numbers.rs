@@ -16,12 +16,10 @@ pub(super) struct Numbers {
 impl Numbers {
     pub(super) fn of(numbers: &[u64]) -> Self {
         let first = numbers.first().copied().unwrap_or_default();
-        let (least, most) = numbers
-            .iter()
-            .fold((first, first), |(least, most), number| {
-                (least.min(*number), most.max(*number))
-            });
-        let bits = u64::BITS - (most - least).leading_zeros();
+        let (least, max) = numbers.iter().fold((first, first), |(least, max), number| {
+            (least.min(*number), max.max(*number))
+        });
+        let bits = u64::BITS - (max - least).leading_zeros();
         if bits == 0 {
             return Self {
                 least,
@@ -49,12 +47,14 @@ impl Numbers {
     }
 
     #[inline]
-    pub(super) fn get(&self, place: usize) -> u64 {
-        let bit = place * self.bits as usize;
+    pub(super) fn get(&self, index: usize) -> u64 {
+        let bit = index * self.bits as usize;
         let word = bit / 64;
         let shift = (bit % 64) as u32;
-        let at = |word: usize| self.words.get(word).copied().unwrap_or_default();
-        let number = at(word) >> shift | at(word + 1) << 1 << (u64::BITS - 1 - shift);
+        let word_at = |word: usize| self.words.get(word).copied().unwrap_or_default();
+        // The number may continue in the next word. Two shifts, since one by 64 bits would
+        // overflow.
+        let number = word_at(word) >> shift | word_at(word + 1) << 1 << (u64::BITS - 1 - shift);
         let mask = u64::MAX.checked_shr(u64::BITS - self.bits).unwrap_or(0);
         self.least.wrapping_add(number & mask)
     }
@@ -63,7 +63,7 @@ impl Numbers {
     pub(super) fn append_to(&self, range: Range<usize>, out: &mut Vec<u64>) {
         match self.bits {
             0 => out.resize(out.len() + range.len(), self.least),
-            _ => out.extend(range.map(|place| self.get(place))),
+            _ => out.extend(range.map(|index| self.get(index))),
         }
     }
 
@@ -109,7 +109,7 @@ mod tests {
             (0..70).map(|number| number << 26).collect(),
         ] {
             let packed = Numbers::of(&numbers);
-            let read: Vec<u64> = (0..numbers.len()).map(|place| packed.get(place)).collect();
+            let read: Vec<u64> = (0..numbers.len()).map(|index| packed.get(index)).collect();
             assert_eq!(read, numbers, "{} bits", packed.bits);
         }
     }

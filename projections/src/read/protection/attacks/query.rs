@@ -105,15 +105,15 @@ impl AttackLog {
             if take <= found.len() {
                 break;
             }
-            let left = take - found.len();
+            let remaining = take - found.len();
             match piece {
                 Piece::Tail => found.extend(
                     skipping(&mut skip, self.tail_rows(filter, order))
-                        .take(left)
+                        .take(remaining)
                         .cloned(),
                 ),
-                Piece::Segment(segment, gone) => {
-                    let Some(selected) = selector.select(segment, gone) else {
+                Piece::Segment(segment, dropped_rows) => {
+                    let Some(selected) = selector.select(segment, dropped_rows) else {
                         continue;
                     };
                     if skip > 0 {
@@ -123,11 +123,11 @@ impl AttackLog {
                             continue;
                         }
                     }
-                    let places = selected
+                    let indexes = selected
                         .places(order)
                         .skip(std::mem::take(&mut skip))
-                        .take(left);
-                    found.extend(places.filter_map(|place| segment.row(place)));
+                        .take(remaining);
+                    found.extend(indexes.filter_map(|index| segment.row(index)));
                 }
             }
         }
@@ -160,14 +160,14 @@ impl AttackLog {
                 return Either::Left(rows.into_iter());
             };
             let selected = Selector::new(&filter).select(&segment, self.gone_of(piece));
-            let places: Vec<usize> = selected
+            let indexes: Vec<usize> = selected
                 .iter()
                 .flat_map(|selected| selected.places(order))
                 .collect();
             Either::Right(
-                places
+                indexes
                     .into_iter()
-                    .filter_map(move |place| segment.row(place)),
+                    .filter_map(move |index| segment.row(index)),
             )
         })
     }
@@ -177,32 +177,32 @@ impl AttackLog {
     pub fn count_by(
         &self,
         filter: &AttackFilter,
-        by: Dimension,
-        most: usize,
+        dimension: Dimension,
+        limit: usize,
     ) -> Vec<(Shared, usize)> {
-        match by {
+        match dimension {
             Dimension::Country => {
                 let counts = self.tally(filter, |segment| &segment.countries, |row| row.country);
-                first(counts, most, Shared::Country)
+                first(counts, limit, Shared::Country)
             }
             Dimension::Endpoint => first(
                 self.tally(filter, |segment| &segment.victims, |row| row.victim),
-                most,
+                limit,
                 Shared::Endpoint,
             ),
             Dimension::Kind => first(
                 self.tally(filter, |segment| &segment.kinds, |row| row.attack),
-                most,
+                limit,
                 Shared::Kind,
             ),
             Dimension::Host => first(
                 self.tally(filter, |segment| &segment.hosts, |row| row.host),
-                most,
+                limit,
                 Shared::Host,
             ),
             Dimension::Rule => first(
                 self.tally(filter, |segment| &segment.rules, |row| row.rule),
-                most,
+                limit,
                 Shared::Rule,
             ),
             Dimension::UserAgent => {
@@ -211,7 +211,7 @@ impl AttackLog {
                     |segment| &segment.agents,
                     |row| row.user_agent.as_bytes(),
                 );
-                first(counts, most, |agent| Shared::UserAgent(Text::new(agent)))
+                first(counts, limit, |agent| Shared::UserAgent(Text::new(agent)))
             }
         }
     }
@@ -241,10 +241,10 @@ impl AttackLog {
         }
         self.tail_rows(filter, AttackOrder::Oldest)
             .for_each(|row| add(of_row(row), 1));
-        let (values, places) = distinct.into_sorted();
+        let (values, sorted_indexes) = distinct.into_sorted();
         let mut totals: Vec<_> = values.into_iter().map(|value| (value, 0)).collect();
-        for (place, count) in places.into_iter().zip(counts) {
-            if let Some((_, total)) = totals.get_mut(place) {
+        for (index, count) in sorted_indexes.into_iter().zip(counts) {
+            if let Some((_, total)) = totals.get_mut(index) {
                 *total += count;
             }
         }
@@ -254,9 +254,9 @@ impl AttackLog {
     /// Counts the matching attacks in time intervals, from the first to the last attack. If there
     /// were more than [`MAX_BUCKETS`], the intervals are longer by a whole factor.
     pub fn rate(&self, filter: &AttackFilter, bucket: Duration) -> Vec<Bucket> {
-        let one = Page { skip: 0, take: 1 };
+        let single_row = Page { skip: 0, take: 1 };
         let time = |order| {
-            self.find(filter, order, one)
+            self.find(filter, order, single_row)
                 .first()
                 .map(|row| row.at.nanos())
         };
@@ -272,23 +272,23 @@ impl AttackLog {
             })
             .collect();
         let mut add = |at: u64, attacks: usize| {
-            let place =
+            let index =
                 usize::try_from((at / width).saturating_sub(first / width)).unwrap_or(usize::MAX);
-            if let Some(bucket) = buckets.get_mut(place) {
+            if let Some(bucket) = buckets.get_mut(index) {
                 bucket.attacks += attacks;
             }
         };
         for selected in self.selected(&Selector::new(filter)) {
             let times = &selected.segment.times;
-            let mut place = selected.range.start;
-            while place < selected.range.end {
-                let at = times.get(place);
+            let mut index = selected.range.start;
+            while index < selected.range.end {
+                let at = times.get(index);
                 let next = times.first_from(
                     (at / width + 1).saturating_mul(width),
-                    place + 1..selected.range.end,
+                    index + 1..selected.range.end,
                 );
-                add(at, selected.count_within(place..next));
-                place = next;
+                add(at, selected.count_within(index..next));
+                index = next;
             }
         }
         self.tail_rows(filter, AttackOrder::Oldest)
@@ -301,7 +301,7 @@ impl AttackLog {
         selector: &Selector<'_>,
     ) -> impl Iterator<Item = Selected<'a>> {
         let segments = self.segments.iter().enumerate();
-        segments.filter_map(|(place, segment)| selector.select(segment, self.gone_of(place)))
+        segments.filter_map(|(index, segment)| selector.select(segment, self.gone_of(index)))
     }
 
     fn pieces(&self, order: AttackOrder) -> impl Iterator<Item = Piece<'_>> {
@@ -325,15 +325,15 @@ impl AttackLog {
         order: AttackOrder,
     ) -> impl Iterator<Item = &'a AttackRow> {
         let count = self.tail.len();
-        let places = (0..count).map(move |place| {
+        let indexes = (0..count).map(move |index| {
             if order == AttackOrder::Oldest {
-                place
+                index
             } else {
-                count - 1 - place
+                count - 1 - index
             }
         });
-        places
-            .filter_map(|place| self.tail.get(place))
+        indexes
+            .filter_map(|index| self.tail.get(index))
             .map(Arc::as_ref)
             .filter(|row| filter.fits(row))
     }
@@ -375,13 +375,13 @@ fn skipping<T>(skip: &mut usize, items: impl Iterator<Item = T>) -> impl Iterato
 /// The most frequent values, in descending order of count.
 fn first<T: Copy>(
     mut counts: Vec<(T, usize)>,
-    most: usize,
+    limit: usize,
     shared: impl Fn(T) -> Shared,
 ) -> Vec<(Shared, usize)> {
     counts.sort_by_key(|(_, count)| Reverse(*count));
     counts
         .into_iter()
-        .take(most)
+        .take(limit)
         .map(|(item, count)| (shared(item), count))
         .collect()
 }
@@ -389,6 +389,6 @@ fn first<T: Copy>(
 /// The width of a bucket in nanoseconds, widened so that this span does not need too many buckets.
 /// A span that begins within a bucket touches one more.
 fn width(bucket: Duration, span: u64) -> u64 {
-    let asked = u64::try_from(bucket.as_nanos()).unwrap_or(u64::MAX).max(1);
-    asked.saturating_mul((span / asked).div_ceil(MAX_BUCKETS - 2).max(1))
+    let requested = u64::try_from(bucket.as_nanos()).unwrap_or(u64::MAX).max(1);
+    requested.saturating_mul((span / requested).div_ceil(MAX_BUCKETS - 2).max(1))
 }

@@ -33,15 +33,15 @@ impl CodedRows {
     /// Rows with these indexes into a dictionary of `values` values.
     pub(super) fn new(codes: Codes, values: usize, lookup: Lookup) -> Self {
         let mut starts = Vec::with_capacity(values + 1);
-        let mut before = 0;
+        let mut rows_so_far = 0;
         starts.push(0);
         starts.extend(
             codes
                 .counts(0..codes.len(), values)
                 .into_iter()
                 .map(|count| {
-                    before += count;
-                    before
+                    rows_so_far += count;
+                    rows_so_far
                 }),
         );
         let mut order = Vec::new();
@@ -50,11 +50,11 @@ impl CodedRows {
             let mut next = starts.clone();
             let mut row = 0;
             codes.for_each(0..codes.len(), |code| {
-                if let Some(place) = next.get_mut(code)
-                    && let Some(slot) = order.get_mut(*place as usize)
+                if let Some(next_slot) = next.get_mut(code)
+                    && let Some(slot) = order.get_mut(*next_slot as usize)
                 {
                     *slot = short(row);
-                    *place += 1;
+                    *next_slot += 1;
                 }
                 row += 1;
             });
@@ -106,11 +106,11 @@ impl CodedRows {
             .into_iter()
             .filter(|outside| !outside.is_empty())
         {
-            for (count, less) in counts
+            for (count, outside_count) in counts
                 .iter_mut()
                 .zip(self.codes.counts(outside, self.values()))
             {
-                *count = count.saturating_sub(less);
+                *count = count.saturating_sub(outside_count);
             }
         }
         counts
@@ -142,7 +142,7 @@ impl CodedRows {
         // Up to this many runs, comparing is faster than a table lookup.
         const RUNS: usize = 6;
         let count = self.count_of(codes);
-        let runs = codes.chunk_by(|one, next| one + 1 == *next);
+        let runs = codes.chunk_by(|code, next| code + 1 == *next);
         let access_path = if !self.order.is_empty() && count <= self.codes.len() / RARE {
             let mut rows: Vec<u16> = codes
                 .iter()
@@ -158,13 +158,13 @@ impl CodedRows {
                     .collect(),
             )
         } else {
-            let mut is_meant = vec![0_u8; self.values()];
+            let mut is_wanted = vec![0_u8; self.values()];
             for code in codes {
-                if let Some(slot) = is_meant.get_mut(usize::from(*code)) {
+                if let Some(slot) = is_wanted.get_mut(usize::from(*code)) {
                     *slot = 1;
                 }
             }
-            AccessPath::Table(&self.codes, is_meant)
+            AccessPath::Table(&self.codes, is_wanted)
         };
         MatchingRows { count, access_path }
     }
@@ -211,11 +211,11 @@ impl MatchingRows<'_> {
             AccessPath::Runs(codes, runs) => {
                 runs.iter().for_each(|run| codes.mark_run(run, from, marks))
             }
-            AccessPath::Table(codes, is_meant) => {
+            AccessPath::Table(codes, is_wanted) => {
                 let mut marks = marks.iter_mut();
                 codes.for_each(range, |code| {
-                    if let (Some(mark), Some(is_meant)) = (marks.next(), is_meant.get(code)) {
-                        *mark |= is_meant;
+                    if let (Some(mark), Some(is_wanted)) = (marks.next(), is_wanted.get(code)) {
+                        *mark |= is_wanted;
                     }
                 });
             }
@@ -240,8 +240,8 @@ mod tests {
                 (0..300).collect::<Vec<u16>>(),
             ] {
                 let mut marks = vec![0; 1_500];
-                let having = column.rows.having(&wanted);
-                having.mark(250, &mut marks);
+                let matching = column.rows.having(&wanted);
+                matching.mark(250, &mut marks);
                 let expected =
                     |row: usize| u8::from(wanted.contains(&u16::try_from(row % 300).unwrap()));
                 let expected: Vec<u8> = (250..1_750).map(expected).collect();

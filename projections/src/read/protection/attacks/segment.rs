@@ -155,39 +155,39 @@ impl Segment {
     }
 
     /// Rebuilds an attack.
-    pub(super) fn row(&self, place: usize) -> Option<AttackRow> {
-        let at = self.times.get(place);
-        let (evidence, sanction, known_user_agent, scope) = self.details.get(place)?;
+    pub(super) fn row(&self, index: usize) -> Option<AttackRow> {
+        let at = self.times.get(index);
+        let (evidence, sanction, known_user_agent, scope) = self.details.get(index)?;
         Some(AttackRow {
-            id: self.id(place),
+            id: self.id(index),
             at: Timestamp::from_nanos(at),
             observed_at: Timestamp::from_nanos(
-                at.wrapping_sub(zigzag_decode(self.delays.get(place))),
+                at.wrapping_sub(zigzag_decode(self.delays.get(index))),
             ),
-            host: self.hosts.get(place)?,
-            source: self.sources.get(place)?,
-            source_port: u16::try_from(self.source_ports.get(place)).ok()?,
-            victim: self.victims.get(place)?,
-            victim_port: self.victim_ports.get(place)?,
-            attack: self.kinds.get(place)?,
-            rule: self.rules.get(place)?,
+            host: self.hosts.get(index)?,
+            source: self.sources.get(index)?,
+            source_port: u16::try_from(self.source_ports.get(index)).ok()?,
+            victim: self.victims.get(index)?,
+            victim_port: self.victim_ports.get(index)?,
+            attack: self.kinds.get(index)?,
+            rule: self.rules.get(index)?,
             evidence,
             sanction,
-            user_agent: Text::new(self.agents.get(place)?),
+            user_agent: Text::new(self.agents.get(index)?),
             known_user_agent,
-            count: u32::try_from(self.counts.get(place)).ok()?,
+            count: u32::try_from(self.counts.get(index)).ok()?,
             scope,
-            account: Text::new(self.accounts.get(place)?),
-            line: Text::new(self.lines.get(place)?),
-            country: self.countries.get(place)?,
+            account: Text::new(self.accounts.get(index)?),
+            line: Text::new(self.lines.get(index)?),
+            country: self.countries.get(index)?,
         })
     }
 
     /// A row's position in the log.
-    pub(super) fn id(&self, place: usize) -> Position {
-        let ordinal = u16::try_from(self.ordinals.get(place)).unwrap_or(u16::MAX);
+    pub(super) fn id(&self, index: usize) -> Position {
+        let ordinal = u16::try_from(self.ordinals.get(index)).unwrap_or(u16::MAX);
         Position {
-            index: LogIndex::new(self.indexes.get(place)),
+            index: LogIndex::new(self.indexes.get(index)),
             ordinal,
         }
     }
@@ -220,18 +220,18 @@ impl Segment {
         if range == (0..self.rows) {
             return (self.sum, self.text_bytes);
         }
-        let rows = range.filter_map(|place| self.row(place));
+        let rows = range.filter_map(|index| self.row(index));
         rows.fold((RowSum::default(), 0), |(sum, bytes), row| {
             (sum.plus(RowSum::of(&row)), bytes + row.text_bytes())
         })
     }
 
     /// Bytes of the texts of a row.
-    pub(super) fn text_bytes_of(&self, place: usize) -> u64 {
+    pub(super) fn text_bytes_of(&self, index: usize) -> u64 {
         let texts = [
-            self.agents.get(place),
-            self.accounts.get(place),
-            self.lines.get(place),
+            self.agents.get(index),
+            self.accounts.get(index),
+            self.lines.get(index),
         ];
         text_bytes(texts.map(Option::unwrap_or_default))
     }
@@ -322,11 +322,11 @@ mod tests {
         rows[7].observed_at = rows[7].at.after(std::time::Duration::from_secs(3));
         rows[8].scope = Scope::AddressPort(5_071);
         rows[9].country = None;
-        let one = Segment::of(rows[..200].iter());
-        let two = Segment::of(rows[200..].iter());
-        let joined = Segment::join(&[(&one, 5..200), (&two, 0..50)]);
+        let first = Segment::of(rows[..200].iter());
+        let second = Segment::of(rows[200..].iter());
+        let joined = Segment::join(&[(&first, 5..200), (&second, 0..50)]);
         let read: Vec<AttackRow> = (0..joined.len())
-            .map(|place| joined.row(place).unwrap())
+            .map(|index| joined.row(index).unwrap())
             .collect();
         assert_eq!(read, rows[5..250]);
         assert_eq!(joined.row(245), None);

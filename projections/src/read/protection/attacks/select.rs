@@ -52,8 +52,12 @@ impl<'a> Selector<'a> {
     }
 
     /// The matching rows without the dropped first ones; `None` if there are certainly none.
-    pub(super) fn select<'s>(&self, segment: &'s Segment, gone: usize) -> Option<Selected<'s>> {
-        let range = self.range.rows(segment, gone);
+    pub(super) fn select<'s>(
+        &self,
+        segment: &'s Segment,
+        dropped_rows: usize,
+    ) -> Option<Selected<'s>> {
+        let range = self.range.rows(segment, dropped_rows);
         if range.is_empty() {
             return None;
         }
@@ -179,11 +183,11 @@ fn texts(column: &Column<super::texts::Texts>, finder: Option<&Finder<'_>>) -> V
 
 impl Stretch {
     /// The rows of a segment in the filter's time range, without the dropped first ones.
-    fn rows(&self, segment: &Segment, gone: usize) -> Range<usize> {
+    fn rows(&self, segment: &Segment, dropped_rows: usize) -> Range<usize> {
         let end = self
             .until
             .map_or(segment.len(), |until| segment.since(until));
-        gone.max(segment.since(self.since))..end.min(segment.behind(self.last))
+        dropped_rows.max(segment.since(self.since))..end.min(segment.behind(self.last))
     }
 }
 
@@ -229,7 +233,7 @@ impl<'a> Selected<'a> {
                 column.rows.count_marked(start, &marks, &mut counts);
                 continue;
             }
-            for code in ones(start, &marks).filter_map(|place| column.rows.code(place)) {
+            for code in ones(start, &marks).filter_map(|row| column.rows.code(row)) {
                 if let Some(count) = counts.get_mut(code) {
                     *count += 1;
                 }
@@ -263,7 +267,7 @@ impl<'a> Selected<'a> {
         (start..)
             .zip(marks)
             .filter(|(_, mark)| *mark != 0)
-            .map(|(place, _)| place)
+            .map(|(row, _)| row)
             .collect()
     }
 
@@ -285,9 +289,9 @@ impl Marking<'_> {
     /// A byte for each row of the block: 1 if the row matches, otherwise 0.
     fn marks(&self, block: Range<usize>) -> Vec<u8> {
         let mut marks = vec![0_u8; block.len()];
-        for (first, having) in self.columns.iter().filter(|(first, _)| *first < block.end) {
+        for (first, matching) in self.columns.iter().filter(|(first, _)| *first < block.end) {
             let first = block.start.max(*first);
-            having.mark(
+            matching.mark(
                 first,
                 marks.get_mut(first - block.start..).unwrap_or_default(),
             );
@@ -308,7 +312,7 @@ fn blocks(range: Range<usize>) -> impl DoubleEndedIterator<Item = Range<usize>> 
 
 /// The indexes of the marked rows; the first mark belongs to row `from`.
 fn ones(from: usize, marks: &[u8]) -> impl Iterator<Item = usize> {
-    memchr::memchr_iter(1, marks).map(move |place| from + place)
+    memchr::memchr_iter(1, marks).map(move |offset| from + offset)
 }
 
 /// The number of marked rows. They are summed in small groups, so that each sum fits into a byte

@@ -31,20 +31,20 @@ impl ShownTexts {
     pub(super) fn join(parts: &[(&Self, Range<usize>)]) -> Self {
         let mut distinct =
             Distinct::with_capacity(parts.iter().map(|(part, _)| part.values.len()).sum());
-        let mut places = Vec::with_capacity(parts.len());
+        let mut code_maps = Vec::with_capacity(parts.len());
         for (Self { values, codes }, range) in parts {
             // The full range of rows uses every text.
             let used = match range.len() == codes.len() {
                 true => vec![1; values.len()],
                 false => codes.counts(range.clone(), values.len()),
             };
-            places.push(list_used(values, &used, &mut distinct));
+            code_maps.push(list_used(values, &used, &mut distinct));
         }
         let codes = recoded(
             parts
                 .iter()
                 .map(|(part, range)| (&part.codes, range.clone())),
-            &places,
+            &code_maps,
         );
         Self::new(&distinct.into_values(), codes)
     }

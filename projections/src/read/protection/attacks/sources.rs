@@ -35,7 +35,7 @@ impl AttackLog {
     /// A page of the sources of the matching attacks, those with most attacks first, and the number
     /// of all sources.
     pub fn by_source(&self, filter: &AttackFilter, page: Page) -> Found<SourceRow> {
-        let most = page.skip.saturating_add(page.take);
+        let limit = page.skip.saturating_add(page.take);
         let values: usize = self
             .segments
             .iter()
@@ -51,9 +51,9 @@ impl AttackLog {
             });
             total += sources.len();
             top.extend(sources);
-            if most < top.len() {
-                top.select_nth_unstable_by_key(most, rank);
-                top.truncate(most);
+            if limit < top.len() {
+                top.select_nth_unstable_by_key(limit, rank);
+                top.truncate(limit);
             }
         }
         top.sort_unstable_by_key(rank);
@@ -68,33 +68,33 @@ impl AttackLog {
     fn sources(
         &self,
         filter: &AttackFilter,
-        is_meant: impl Fn(IpAddr) -> bool,
+        is_in_round: impl Fn(IpAddr) -> bool,
     ) -> Vec<SourceGroup> {
         // Most sources attack repeatedly. Those are counted in place, and only new sources are
         // sorted.
         let mut groups = Vec::new();
-        let mut new = Vec::new();
+        let mut new_groups = Vec::new();
         for selected in self.selected(&Selector::new(filter)) {
-            let mut place = 0;
+            let mut index = 0;
             for group in groups_of(&selected)
                 .into_iter()
-                .filter(|group| is_meant(group.source))
+                .filter(|group| is_in_round(group.source))
             {
-                place = seek(&groups, place, group.source);
-                match groups.get_mut(place) {
+                index = seek(&groups, index, group.source);
+                match groups.get_mut(index) {
                     Some(known) if known.source == group.source => known.add(&group),
-                    _ => new.push(group),
+                    _ => new_groups.push(group),
                 }
             }
-            if groups.len() < 2 * new.len() {
-                groups.append(&mut new);
+            if groups.len() < 2 * new_groups.len() {
+                groups.append(&mut new_groups);
                 merge(&mut groups);
             }
         }
         let in_tail = self
             .tail_rows(filter, AttackOrder::Oldest)
-            .filter(|row| is_meant(row.source));
-        groups.extend(new.into_iter().chain(in_tail.map(SourceGroup::of)));
+            .filter(|row| is_in_round(row.source));
+        groups.extend(new_groups.into_iter().chain(in_tail.map(SourceGroup::of)));
         merge(&mut groups);
         groups
     }
@@ -163,7 +163,7 @@ impl SourceGroup {
 fn kind_bit(kind: AttackKind) -> u8 {
     AttackKind::ALL
         .iter()
-        .position(|one| *one == kind)
+        .position(|other| *other == kind)
         .map_or(0, |bit| 1 << bit)
 }
 
@@ -180,12 +180,15 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
         ..
     } = selected.segment;
     let bits: Vec<u8> = kinds.values.iter().map(|kind| kind_bit(*kind)).collect();
-    let mut held = vec![Rows::default(); sources.rows.values()];
-    for place in selected.places(AttackOrder::Oldest) {
-        let rows = sources.rows.code(place).and_then(|code| held.get_mut(code));
-        let bit = kinds.rows.code(place).and_then(|code| bits.get(code));
+    let mut rows_by_source = vec![Rows::default(); sources.rows.values()];
+    for row_index in selected.places(AttackOrder::Oldest) {
+        let rows = sources
+            .rows
+            .code(row_index)
+            .and_then(|code| rows_by_source.get_mut(code));
+        let bit = kinds.rows.code(row_index).and_then(|code| bits.get(code));
         let (Some(Rows(count, first, last, kinds)), Some(bit), Ok(row)) =
-            (rows, bit, u32::try_from(place))
+            (rows, bit, u32::try_from(row_index))
         else {
             continue;
         };
@@ -196,7 +199,7 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
         *count += 1;
         *kinds |= bit;
     }
-    let held = held
+    let rows_by_source = rows_by_source
         .into_iter()
         .enumerate()
         .filter(|(_, Rows(count, ..))| *count > 0);
@@ -214,21 +217,21 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
             kinds,
         })
     };
-    held.filter_map(group).collect()
+    rows_by_source.filter_map(group).collect()
 }
 
-/// The first index from `place` on whose source is not below `source`. `groups` is sorted.
-fn seek(groups: &[SourceGroup], mut place: usize, source: IpAddr) -> usize {
+/// The first index from `index` on whose source is not below `source`. `groups` is sorted.
+fn seek(groups: &[SourceGroup], mut index: usize, source: IpAddr) -> usize {
     // The index is near in most cases, so a few strides touch less memory than a binary search.
     for stride in [64, 8, 1] {
         while groups
-            .get(place + stride - 1)
+            .get(index + stride - 1)
             .is_some_and(|group| group.source < source)
         {
-            place += stride;
+            index += stride;
         }
     }
-    place
+    index
 }
 
 /// Merges groups of the same source, which are in order of time.

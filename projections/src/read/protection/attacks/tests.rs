@@ -81,11 +81,11 @@ fn the_attacks_up_to_an_entry_equal_the_log_of_that_time() {
             earlier.push((row(number).id.index, log.clone()));
         }
     }
-    for (last, then) in earlier {
-        let until = log.until(last);
+    for (last, earlier_log) in earlier {
+        let truncated = log.until(last);
         assert_eq!(
-            (until.len(), until.text_bytes, until.sum()),
-            (then.len(), then.text_bytes, then.sum()),
+            (truncated.len(), truncated.text_bytes, truncated.sum()),
+            (earlier_log.len(), earlier_log.text_bytes, earlier_log.sum()),
             "{last}"
         );
     }

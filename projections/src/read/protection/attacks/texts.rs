@@ -34,7 +34,7 @@ pub(super) struct Texts {
 pub(super) struct Lines {
     #[serde(with = "super::packed")]
     bytes: Vec<u8>,
-    /// Start of each text.
+    /// The offset after each text's terminator.
     #[serde(with = "super::packed")]
     ends: Vec<u32>,
 }
@@ -129,10 +129,10 @@ impl Texts {
         };
         let mut codes = Vec::new();
         let mut from = 0;
-        while let Some(found) = lines.bytes.get(from..).and_then(|rest| part.find(rest)) {
+        while let Some(offset) = lines.bytes.get(from..).and_then(|rest| part.find(rest)) {
             // Texts with a common beginning are neighbours.
             let next = codes.last().map_or(0, |code| usize::from(*code) + 1);
-            let is_before = |end: &u32| *end as usize <= from + found;
+            let is_before = |end: &u32| *end as usize <= from + offset;
             let code = match lines.ends.get(next).is_some_and(is_before) {
                 true => lines.ends.partition_point(is_before),
                 false => next,
@@ -183,11 +183,11 @@ impl TrigramFilter {
 
     fn may_have(&self, part: &[u8]) -> bool {
         let bits = self.0.len() * 64;
-        let has = |triple| {
+        let has_trigram = |triple| {
             let (word, bit) = place(triple, bits);
             self.0.get(word).is_some_and(|word| word & bit != 0)
         };
-        self.0.is_empty() || triples(part).all(has)
+        self.0.is_empty() || triples(part).all(has_trigram)
     }
 }
 
@@ -242,8 +242,8 @@ mod tests {
             let found = texts.containing(&memmem::Finder::new(&number.to_string()));
             assert_eq!(found, [number - 10_000]);
         }
-        let stopped =
+        let rejected =
             (0..1_000).filter(|number| !texts.trigrams.may_have(format!("x{number}y").as_bytes()));
-        assert!(stopped.count() > 900);
+        assert!(rejected.count() > 900);
     }
 }

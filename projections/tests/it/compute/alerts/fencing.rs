@@ -82,8 +82,8 @@ fn isolate_ports(fixture: &mut Fixture) {
 }
 
 fn ask(fixture: &mut Fixture, answers: bool) {
-    let asked = FencingReport::Asked(vec![(fixture.cluster.pbx, ONE, Some(answers))]);
-    assert_ne!(fixture.cluster.report(TWO, Report::Fencing(asked)), []);
+    let report = FencingReport::Asked(vec![(fixture.cluster.pbx, ONE, Some(answers))]);
+    assert_ne!(fixture.cluster.report(TWO, Report::Fencing(report)), []);
 }
 
 fn stop_palisade(fixture: &mut Fixture) {

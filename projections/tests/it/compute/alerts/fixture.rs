@@ -119,13 +119,14 @@ impl Fixture {
         };
         let views = &self.cluster.world.views;
         let now = self.cluster.world.now;
-        let mut common = findings(views, &self.view, now);
+        let mut cluster_findings = findings(views, &self.view, now);
         let host_alerts = own_findings(self.shown(), &self.view, &self.facts);
-        common.found.retain(|alert| self.sees(alert));
+        cluster_findings.found.retain(|alert| self.sees(alert));
         let changes = [
             (
                 leader,
-                self.leaders.changes(&common, &views.mail.alerts, now),
+                self.leaders
+                    .changes(&cluster_findings, &views.mail.alerts, now),
             ),
             (
                 self.view.this,
@@ -193,13 +194,16 @@ impl Fixture {
     }
 
     fn list(&self) -> Vec<Alert> {
-        let all = open(
+        let open_alerts = open(
             &self.cluster.world.views,
             &self.view,
             &self.facts.background_tasks,
             self.cluster.world.now,
         );
-        all.into_iter().filter(|alert| self.sees(alert)).collect()
+        open_alerts
+            .into_iter()
+            .filter(|alert| self.sees(alert))
+            .collect()
     }
 
     fn sees(&self, alert: &Alert) -> bool {

@@ -257,11 +257,11 @@ pub(super) const ROWS: &[Row] = &[
     ),
 ];
 
-fn report_fault(fixture: &mut Fixture, fault: HostFault, is_there: bool) {
+fn report_fault(fixture: &mut Fixture, fault: HostFault, is_present: bool) {
     let report = fixture
         .cluster
         .state()
-        .fault_report(ONE, fault, is_there)
+        .fault_report(ONE, fault, is_present)
         .unwrap();
     fixture.cluster.report(ONE, report);
 }

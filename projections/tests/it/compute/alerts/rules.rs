@@ -24,8 +24,9 @@ fn dismiss(fixture: &mut Fixture, kind: AlertKind) -> Result<Vec<Event>, Rejecti
 
 #[test]
 fn an_unknown_outcome_ends_no_alert() {
-    let of_phones = |(kind, ..): &Row| kind.part().is_some() || *kind == AlertKind::PhonesBlocked;
-    for (kind, cause, _) in rows().filter(of_phones) {
+    let is_about_phones =
+        |(kind, ..): &Row| kind.part().is_some() || *kind == AlertKind::PhonesBlocked;
+    for (kind, cause, _) in rows().filter(is_about_phones) {
         let mut fixture = Fixture::new();
         cause(&mut fixture);
         fixture.settle();
@@ -47,15 +48,15 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
     let mut sides_after = |seconds| {
         fixture.look_after(seconds);
         let mut facts = PhoneFacts::default();
-        let shown = fixture.shown();
+        let hosting = fixture.shown();
         facts.outcomes.offices = Outcome::Fails(OfficesGone {
             offices: 1,
             phones: 3,
         });
         facts.excuse_blocked_offices(
             &AlertTarget::server(fixture.cluster.server("pbx")),
-            &shown.views.mail.alerts,
-            shown.now,
+            &hosting.views.mail.alerts,
+            hosting.now,
         );
         facts.sides()
     };
@@ -205,7 +206,7 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
 
 #[test]
 fn refused_calls_of_a_carrier_name_their_likely_cause() {
-    for (status, words) in [
+    for (status, expected_text) in [
         (
             401,
             "with 401; probably no trunk matches the carrier's address",
@@ -219,7 +220,7 @@ fn refused_calls_of_a_carrier_name_their_likely_cause() {
         fixture.outcomes().calls = Outcome::Fails(status);
         fixture.settle();
         let alert = fixture.recorded(AlertKind::CallsFailing).unwrap();
-        assert!(alert.text.contains(words), "{}", alert.text);
+        assert!(alert.text.contains(expected_text), "{}", alert.text);
     }
 }
 
@@ -321,14 +322,14 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
         host: Some(ONE),
         ..new("manual")
     });
-    let only = |server| Schedule {
+    let job_for = |server| Schedule {
         selection: Selection::Listed(vec![server]),
         ..geo(2)
     };
-    cluster.grant(ComputeCommand::change_schedule(only(cluster.pbx)));
+    cluster.grant(ComputeCommand::change_schedule(job_for(cluster.pbx)));
     let by_hand = Schedule {
         name: "by-hand".to_owned(),
-        ..only(manual)
+        ..job_for(manual)
     };
     cluster.grant(replication(by_hand, true, FailoverMode::Manual, None));
     cluster.run("by-hand");

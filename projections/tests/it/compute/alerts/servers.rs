@@ -285,13 +285,13 @@ fn fail_to_tidy(fixture: &mut Fixture) {
 fn miss_the_site(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::as_source());
     let site = SITE.to_owned();
-    let told = Vec::new();
+    let reported = Vec::new();
     let taken_over = Err(problem());
     fixture
         .cluster
         .learn(RemoteReport::SiteAnswered {
             site,
-            reported: told,
+            reported,
             taken_over,
         })
         .unwrap();

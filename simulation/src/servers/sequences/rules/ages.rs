@@ -32,9 +32,9 @@ impl World {
         only: Option<ServerId>,
         exemption: Exemption,
     ) {
-        for (id, (_, other_exemption)) in &mut self.judge.moves {
+        for (id, (_, move_exemption)) in &mut self.judge.moves {
             if only.is_none() || only == self.source.state().task(*id).and_then(Task::server) {
-                other_exemption.get_or_insert(exemption);
+                move_exemption.get_or_insert(exemption);
             }
         }
     }
@@ -114,17 +114,17 @@ impl World {
                 false => self.note_exemption(Check::OutdatedCopy, Exemption::SiteUnheard),
             }
         }
-        let after = self.hosts_with_points(id);
+        let hosts_after = self.hosts_with_points(id);
         match self
             .judge
             .moves
             .remove(&task.id)
-            .filter(|(before, _)| after < *before)
+            .filter(|(hosts_before, _)| hosts_after < *hosts_before)
         {
             Some((_, Some(exemption))) => self.note_exemption(Check::FewerCopies, exemption),
-            Some((before, None)) => self.find(
+            Some((hosts_before, None)) => self.find(
                 Check::FewerCopies,
-                format!("{before} hosts had a recovery point of {name}, and {after} have one now"),
+                format!("{hosts_before} hosts had a recovery point of {name}, and {hosts_after} have one now"),
             ),
             None => {}
         }
@@ -179,7 +179,7 @@ impl World {
             .into_iter()
             .all(|host| self.source.follows(host));
         let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
-        let late = plans
+        let overdue = plans
             .flat_map(|plan| self.judge.replaced.iter().map(move |entry| (plan, entry)))
             .filter_map(|(plan, (id, (_, tried)))| {
                 let server = state
@@ -202,7 +202,7 @@ impl World {
                 (!self.is_current(*id, self.contents(Side::Source, newest)?))
                     .then_some((exemptions, detail))
             });
-        for (exemptions, detail) in Vec::from_iter(late) {
+        for (exemptions, detail) in Vec::from_iter(overdue) {
             self.find_unless(Check::NotCopiedAgain, &exemptions, detail);
         }
     }
@@ -271,9 +271,9 @@ impl World {
         let mut names = datasets
             .chain(schedules.map(|schedule| &schedule.name))
             .chain(images.map(|image| &image.image.name));
-        let untold = names.find(|name| !question.names.contains(*name)).cloned();
+        let unannounced = names.find(|name| !question.names.contains(*name)).cloned();
         drop(names);
-        if let Some(what) = untold {
+        if let Some(what) = unannounced {
             self.find(
                 Check::RemovalUntold,
                 format!("the question has not named {what}"),

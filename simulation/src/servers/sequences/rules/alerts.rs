@@ -15,10 +15,10 @@ use crate::servers::sequences::{Check, Exemption};
 impl World {
     pub(super) fn check_alerts(&mut self) {
         let state = self.source.state();
-        let off = state
+        let offline_servers = state
             .servers()
             .filter(|server| server.is_on && !self.serves(server));
-        for server in Vec::from_iter(off.cloned()) {
+        for server in Vec::from_iter(offline_servers.cloned()) {
             let name = &server.profile.name;
             let host = server.place.host;
             let exemptions = [
@@ -95,7 +95,9 @@ impl World {
                     .phones
                     .path_faults
                     .get(&server.place.host)
-                    .is_none_or(|flaw| matches!(flaw, PathFault::Split | PathFault::ProbesDropped)))
+                    .is_none_or(|path_fault| {
+                        matches!(path_fault, PathFault::Split | PathFault::ProbesDropped)
+                    }))
             && !self.source.site.phones.has_hung_servers(server.place.host)
             && self.source.is(server.place.host, |machine| {
                 machine.power == Power::On && !machine.faults.iter().any(hinders)

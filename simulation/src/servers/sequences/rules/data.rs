@@ -35,16 +35,16 @@ impl World {
                 .map(|config| config.name.clone())
                 .unwrap_or_default();
             // A guest off the network acknowledges nothing, and still writes to its disk.
-            let is_heard = is_member && engine.is_plugged_in(id, self.now);
+            let is_acknowledged = is_member && engine.is_plugged_in(id, self.now);
             let next = |last| {
-                if is_heard {
+                if is_acknowledged {
                     self.judge.writes.add(last, (side, id), &name)
                 } else {
                     last
                 }
             };
             if let Some(write) = engine.write(&mut cluster.site.ceph, id, next)
-                && is_heard
+                && is_acknowledged
                 && side == Side::Source
             {
                 self.follow_write(host, id, write);
@@ -59,7 +59,7 @@ impl World {
     }
 
     fn disks(&self) -> impl Iterator<Item = (Side, HostId, &Store)> {
-        let of = move |side| {
+        let disks_of = move |side| {
             self.cluster(side)
                 .site
                 .engines
@@ -68,21 +68,21 @@ impl World {
         };
         Side::BOTH
             .into_iter()
-            .flat_map(of)
+            .flat_map(disks_of)
             .filter(|(side, host, _)| self.has_disk(*side, *host))
     }
 
     /// What the volumes of some of the living servers hold.
-    fn in_use(&self, counts: impl Fn(ServerKey) -> bool) -> Vec<Write> {
-        let of = |side| {
+    fn in_use(&self, is_included: impl Fn(ServerKey) -> bool) -> Vec<Write> {
+        let servers_of = |side| {
             self.state(side)
                 .servers()
                 .map(move |server| ((side, server.id), server.place.host))
         };
         let counted = Side::BOTH
             .into_iter()
-            .flat_map(of)
-            .filter(|(server, _)| counts(*server));
+            .flat_map(servers_of)
+            .filter(|(server, _)| is_included(*server));
         counted
             .filter_map(|(server, host)| self.volume(server, host))
             .collect()
@@ -108,8 +108,8 @@ impl World {
         named: &[Write],
         owner: Option<ServerKey>,
     ) -> bool {
-        let kept = self.in_use(|server| Some(server) != owner && !self.is_going(server));
-        self.judge.writes.release(named, &kept)
+        let still_in_use = self.in_use(|server| Some(server) != owner && !self.is_going(server));
+        self.judge.writes.release(named, &still_in_use)
     }
 
     /// Gives up the data of any recovery point that a user has looked at, for example by a restore.
@@ -160,7 +160,7 @@ impl World {
     pub(in crate::servers::sequences) fn give_up_with_server(
         &mut self,
         server: ServerKey,
-        is_all: bool,
+        includes_all_data: bool,
     ) {
         let (side, id) = server;
         let is_named = |point: &&RecoveryPoint| {
@@ -170,7 +170,7 @@ impl World {
         let points = self.state(side).points_of(id).iter().filter(is_named);
         let named = Vec::from_iter(points.filter_map(|point| self.contents(side, point)));
         self.give_up(&named, None);
-        if is_all {
+        if includes_all_data {
             let branches = self
                 .judge
                 .writes
@@ -220,24 +220,24 @@ impl World {
                 self.give_up(data.as_slice(), Some(server));
             }
         }
-        let stock = self
+        let fingerprint = self
             .stores()
             .fold(self.repository.len() as u64, |sum, store| {
                 let epochs = store.volumes.values().map(|volume| volume.epoch.get());
                 epochs
                     .chain(store.snapshots.values().copied())
-                    .fold(sum + 1, |sum, one| sum.rotate_left(5) ^ one)
+                    .fold(sum + 1, |sum, value| sum.rotate_left(5) ^ value)
                     >> 1
             });
-        if std::mem::replace(&mut self.judge.storage_revision, stock) == stock {
+        if std::mem::replace(&mut self.judge.storage_revision, fingerprint) == fingerprint {
             return;
         }
-        let all = Vec::from_iter(
+        let stored_writes = Vec::from_iter(
             self.stores()
                 .flat_map(holdings)
                 .chain(self.repository.values().copied()),
         );
-        self.check_writes(Check::WriteLost, &all, &[], "is on no disk");
+        self.check_writes(Check::WriteLost, &stored_writes, &[], "is on no disk");
     }
 
     /// Checks that `held` has every write that must still exist. Data in `exempted` covers a write
@@ -245,14 +245,16 @@ impl World {
     fn check_writes(
         &mut self,
         check: Check,
-        held: &[Write],
+        stored_writes: &[Write],
         exempted: &[(Write, Exemption)],
         problem: &str,
     ) {
         let writes = &self.judge.writes;
-        let missing = writes
-            .owed()
-            .filter(|branch| !held.iter().any(|last| writes.has(*last, branch.newest)));
+        let missing = writes.owed().filter(|branch| {
+            !stored_writes
+                .iter()
+                .any(|last| writes.has(*last, branch.newest))
+        });
         let missing = Vec::from_iter(missing.map(|branch| {
             let mut exemptions = Vec::from_iter(
                 exempted
@@ -275,7 +277,7 @@ impl World {
     }
 
     pub(super) fn check_announcements(&mut self) {
-        let mut told = self.in_use(|_| true);
+        let mut announced_writes = self.in_use(|_| true);
         let mut exempted = Vec::new();
         // An image may wait for its host or for Ceph. `check_images` finds one that waits forever.
         let state = self.source.state();
@@ -308,7 +310,7 @@ impl World {
             }
             for point in state.points().filter(|point| point.place.host == host) {
                 if is_announced(state, point) {
-                    told.extend(self.contents(side, point));
+                    announced_writes.extend(self.contents(side, point));
                 } else if let SnapshotPurpose::Labelled(label) = &point.purpose
                     && label.starts_with("before-rollback-")
                 {
@@ -322,7 +324,7 @@ impl World {
         if !self.judge.verdict.findings.contains_key(&Check::WriteLost) {
             self.check_writes(
                 Check::WriteUntold,
-                &told,
+                &announced_writes,
                 &exempted,
                 "is in no server, and no alert names it",
             );

@@ -62,19 +62,19 @@ impl World {
         };
         for (id, expected) in servers {
             let server = (Side::Source, id);
-            let Some(now_on) = self.server(server).map(|server| server.place.host) else {
+            let Some(current_host) = self.server(server).map(|server| server.place.host) else {
                 continue;
             };
             let runs = self
                 .source
                 .site
                 .engines
-                .get(&now_on)
+                .get(&current_host)
                 .is_some_and(|engine| engine.is_plugged_in(id, self.now));
-            let has = |write| {
+            let has_write = |write| {
                 write == 0
                     || self
-                        .volume(server, now_on)
+                        .volume(server, current_host)
                         .is_some_and(|last| self.judge.writes.has(last, write))
             };
             // A drained host takes a server in a failover, and its drain then moves it on.
@@ -88,22 +88,25 @@ impl World {
                     task.server() == Some(id)
                         && failover.is_some_and(|first| first.started_at < task.started_at)
                 });
-                state.is_draining(*from)
-                    && later.any(|task| {
-                        task.at.host == *from
-                            && matches!(&task.work, TaskKind::Move { to } if to.host == now_on)
-                    })
+                state.is_draining(*from) && later.any(|task| {
+                    task.at.host == *from
+                        && matches!(&task.work, TaskKind::Move { to } if to.host == current_host)
+                })
             };
-            let arrived_on = target.filter(is_moved_on).unwrap_or(now_on);
-            let wrong = match expected {
+            let arrived_on = target.filter(is_moved_on).unwrap_or(current_host);
+            let mismatch = match expected {
                 Some((to, _)) if arrived_on != to || !runs => {
                     format!("was to fail over to h{to}, and does not run there")
                 }
-                Some((_, write)) if !has(write) => "has lost more than it was to lose".to_owned(),
-                None if now_on != host => format!("was not to fail over, and is on h{now_on}"),
+                Some((_, write)) if !has_write(write) => {
+                    "has lost more than it was to lose".to_owned()
+                }
+                None if current_host != host => {
+                    format!("was not to fail over, and is on h{current_host}")
+                }
                 Some(_) | None => {
                     self.judge.verdict.forecasts += 1;
-                    if arrived_on != now_on {
+                    if arrived_on != current_host {
                         self.note_exemption(Check::ForecastWrong, Exemption::MovedOn);
                     }
                     continue;
@@ -111,7 +114,7 @@ impl World {
             };
             self.find(
                 Check::ForecastWrong,
-                format!("{} {wrong}", self.name(server)),
+                format!("{} {mismatch}", self.name(server)),
             );
         }
     }

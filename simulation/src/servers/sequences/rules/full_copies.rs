@@ -107,8 +107,9 @@ impl World {
         let Some(server) = state.server(id) else {
             return false;
         };
-        let is_bound = |other: &Server, named: fn(&ServerSpec) -> &[ServerId]| {
-            named(&server.profile).contains(&other.id) || named(&other.profile).contains(&id)
+        let is_bound = |other: &Server, related_servers: fn(&ServerSpec) -> &[ServerId]| {
+            related_servers(&server.profile).contains(&other.id)
+                || related_servers(&other.profile).contains(&id)
         };
         state.servers().any(|other| {
             let is_beside =

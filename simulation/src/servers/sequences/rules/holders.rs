@@ -76,12 +76,12 @@ impl World {
                 continue;
             };
             *has_had_it |= has_filter;
-            let is_untold = !*has_had_it && !self.source.follows(host);
+            let has_missed_order = !*has_had_it && !self.source.follows(host);
             if !has_filter {
                 let detail = format!("{name} may call abroad again");
                 self.find_unless(
                     Check::RestrictionLost,
-                    &[(is_untold, Exemption::HostAway)],
+                    &[(has_missed_order, Exemption::HostAway)],
                     detail,
                 );
             }
@@ -99,14 +99,14 @@ impl World {
     pub(in crate::servers::sequences) fn note_clone(
         &mut self,
         new: ServerKey,
-        of: ServerKey,
+        original: ServerKey,
         with_trunks: bool,
     ) {
         let has_nic = self
             .server(new)
             .is_some_and(|server| !server.profile.nics.is_empty());
-        let keeps_account = !with_trunks && (has_nic || self.server(of).is_some());
-        if keeps_account && let Some(account) = self.judge.accounts.get(&of).copied() {
+        let keeps_account = !with_trunks && (has_nic || self.server(original).is_some());
+        if keeps_account && let Some(account) = self.judge.accounts.get(&original).copied() {
             self.judge.accounts.insert(new, account);
         } else {
             self.give_own_trunk(new);
@@ -118,19 +118,20 @@ impl World {
     pub(in crate::servers::sequences) fn note_copy(
         &mut self,
         new: ServerKey,
-        of: ServerKey,
-        then: &ServerSpec,
+        original: ServerKey,
+        original_spec: &ServerSpec,
         with_trunks: bool,
     ) {
-        let has_run_at_source = of.0 == Side::Source && self.judge.accounts.contains_key(&of);
-        let at_source = if of.0 == Side::Source {
-            of.1
+        let has_run_at_source =
+            original.0 == Side::Source && self.judge.accounts.contains_key(&original);
+        let at_source = if original.0 == Side::Source {
+            original.1
         } else {
-            other_id(of.1)
+            other_id(original.1)
         };
         let is_of_source = self.judge.accounts.contains_key(&(Side::Source, at_source));
-        let of = if self.judge.accounts.contains_key(&of) {
-            of
+        let original = if self.judge.accounts.contains_key(&original) {
+            original
         } else {
             (Side::Source, at_source)
         };
@@ -141,7 +142,7 @@ impl World {
                 .state()
                 .source_server(other_id(at_source))
                 .is_some();
-        let is_known = of.0 == new.0
+        let is_known = original.0 == new.0
             || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
         let is_known = is_known
             && (new.0 == Side::Source
@@ -150,8 +151,8 @@ impl World {
         if !with_trunks && !is_known {
             self.note_exemption(Check::TrunkTwice, Exemption::OriginalUnknown);
         }
-        self.note_clone(new, of, with_trunks || !is_known);
-        let ancestor = self.ancestor(of);
+        self.note_clone(new, original, with_trunks || !is_known);
+        let ancestor = self.ancestor(original);
         let mut others = Side::BOTH.into_iter().flat_map(|side| {
             self.state(side)
                 .servers()
@@ -165,7 +166,7 @@ impl World {
         let is_certain = new.0 == Side::Source
             && has_run_at_source
             && !self.judge.deleted_at_site.contains(&ancestor);
-        if is_last && is_cut_off && has_trunks(&then.options) {
+        if is_last && is_cut_off && has_trunks(&original_spec.options) {
             self.find_unless(
                 Check::TrunkLost,
                 &[(!is_certain, Exemption::OriginalUnknown)],
@@ -249,7 +250,8 @@ impl World {
                 let is_shared =
                     |address: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *address));
                 let common = addresses(one).filter(|address| {
-                    one.0.0 == other.0.0 && addresses(other).any(|its| its == *address)
+                    one.0.0 == other.0.0
+                        && addresses(other).any(|other_address| other_address == *address)
                 });
                 let (allowed, forbidden): (Vec<_>, Vec<_>) = common.partition(is_shared);
                 clashes.extend(allowed.first().map(|allowed| {
@@ -295,7 +297,7 @@ impl World {
         };
         let pairs = all().flat_map(|(address, one)| {
             all()
-                .filter(move |(its, other)| *its == address && one.1 < other.1)
+                .filter(move |(other_address, other)| *other_address == address && one.1 < other.1)
                 .map(move |(_, other)| (address, one, other))
         });
         let clash = |(address, one, other): (IpAddr, Guest, Guest)| {
@@ -330,7 +332,7 @@ impl World {
     /// Checks the addresses of a server that a takeover of all has started. `present` are the
     /// servers that the site had before.
     pub(super) fn check_addresses_at_site(&mut self, id: ServerId, present: &[ServerId]) {
-        let (Some(here), Some(there)) = (
+        let (Some(at_site), Some(at_source)) = (
             self.server((Side::Site, id)),
             self.server((Side::Source, other_id(id))),
         ) else {
@@ -339,15 +341,15 @@ impl World {
         let is_known = |id: ServerId| {
             self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some()
         };
-        let got = own_addresses(&here.profile);
-        let had = own_addresses(&there.profile);
+        let new_addresses = own_addresses(&at_site.profile);
+        let old_addresses = own_addresses(&at_source.profile);
         let others = || {
             self.site
                 .state()
                 .servers()
                 .filter(|server| present.contains(&server.id))
         };
-        let was_free = had.iter().all(|address| {
+        let was_free = old_addresses.iter().all(|address| {
             others().all(|server| {
                 !server.profile.has_address(*address)
                     && !server
@@ -366,24 +368,24 @@ impl World {
                 .changed_at
                 .values()
                 .all(|at| *at < self.link.visits.0);
-        let robbed = self.source.state().servers().find(|server| {
-            server.id != there.id
+        let rightful_holder = self.source.state().servers().find(|server| {
+            server.id != at_source.id
                 && is_known(server.id)
-                && got
+                && new_addresses
                     .iter()
                     .any(|address| server.profile.has_address(*address))
         });
-        if robbed.is_some() || (was_free && got != had) {
-            let is_unheard = !is_known(there.id) || !all_known;
-            let robbed = robbed
+        if rightful_holder.is_some() || (was_free && new_addresses != old_addresses) {
+            let is_unheard = !is_known(at_source.id) || !all_known;
+            let rightful_holder = rightful_holder
                 .map(|server| format!(", which {} has at the source", server.profile.name))
                 .unwrap_or_default();
             self.find_unless(
                 Check::AddressChanged,
                 &[(is_unheard, Exemption::SiteUnheard)],
                 format!(
-                    "{} had {had:?}, and gets {got:?}{robbed}",
-                    there.profile.name
+                    "{} had {old_addresses:?}, and gets {new_addresses:?}{rightful_holder}",
+                    at_source.profile.name
                 ),
             );
         }

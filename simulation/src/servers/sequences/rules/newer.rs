@@ -45,8 +45,8 @@ impl World {
         let newest = self.volume(key, server.place.host)?;
         self.take_over_from(server.id, to, None, false).ok()?;
         self.come_to_rest();
-        let held = self.volume(key, self.server(key)?.place.host)?;
-        if !self.judge.writes.has(held, newest) {
+        let last_write = self.volume(key, self.server(key)?.place.host)?;
+        if !self.judge.writes.has(last_write, newest) {
             let detail = format!(
                 "{} lacks what it wrote on a host that answers",
                 server.profile.name

@@ -99,7 +99,7 @@ impl World {
         paths.split_at = phones
             .path_faults
             .values()
-            .any(|flaw| *flaw == PathFault::Split)
+            .any(|path_fault| *path_fault == PathFault::Split)
             .then_some(now)
             .or(paths.split_at);
         let members = cluster.members();
@@ -112,10 +112,9 @@ impl World {
         // The hosts go back to the majority's lease while their test fails, and a majority knows
         // that.
         let is_tested = phones.router_back_at <= now
-            && phones
-                .path_faults
-                .values()
-                .all(|flaw| !matches!(flaw, PathFault::Split | PathFault::ProbesDropped));
+            && phones.path_faults.values().all(|path_fault| {
+                !matches!(path_fault, PathFault::Split | PathFault::ProbesDropped)
+            });
         let stay = |(_, host, id): &Guest| {
             let (since, was_due) = paths
                 .stays
@@ -132,7 +131,7 @@ impl World {
                 .calm_since
                 .zip(paths.gateway_since)
                 .map(|(calm, set)| calm.max(set).max(since));
-            let holds = is_tested
+            let is_fencing_possible = is_tested
                 && paths.gateway_since.is_some()
                 && members.len() >= 3
                 && paths.well_since.contains_key(host);
@@ -143,7 +142,10 @@ impl World {
                 (*host, *id),
                 (
                     since,
-                    is_due || (was_due && (holds || !cluster.follows(*host)) && may_stay_due),
+                    is_due
+                        || (was_due
+                            && (is_fencing_possible || !cluster.follows(*host))
+                            && may_stay_due),
                 ),
             )
         };
@@ -216,12 +218,18 @@ impl World {
     }
 
     fn check_uplinks(&mut self) {
-        let is_wronged = |(host, since): &(&HostId, &Duration)| {
+        let is_falsely_reported = |(host, since): &(&HostId, &Duration)| {
             let mut faults = self.source.state().faults_of(**host);
             **since + UPLINK_KNOWN_WITHIN <= self.now
                 && faults.any(|(fault, _)| matches!(fault, HostFault::Uplink(_)))
         };
-        if let Some((host, _)) = self.judge.plain.serving_since.iter().find(is_wronged) {
+        if let Some((host, _)) = self
+            .judge
+            .plain
+            .serving_since
+            .iter()
+            .find(is_falsely_reported)
+        {
             self.find(
                 Check::FalseOutage,
                 format!("h{host} is said to have lost its uplink, and serves phones"),

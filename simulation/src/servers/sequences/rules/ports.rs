@@ -42,14 +42,14 @@ impl World {
     pub(in crate::servers::sequences) fn note_ports_of_copy(
         &mut self,
         new: ServerKey,
-        then: &ServerSpec,
+        original_spec: &ServerSpec,
         original: Option<ServerKey>,
     ) {
-        let mut wanted = closed_by(then.ports());
+        let mut wanted = closed_by(original_spec.ports());
         if let Some(original) = original
             && self
                 .server(original)
-                .is_some_and(|server| server.profile.customer == then.customer)
+                .is_some_and(|server| server.profile.customer == original_spec.customer)
             && let Some(closed) = self.judge.closed.get(&original)
         {
             wanted.extend(&closed.wanted);
@@ -80,11 +80,11 @@ impl World {
             let open = Vec::from_iter(closed.wanted.difference(&enforced).copied());
             let was_never_seen = open.iter().all(|port| !closed.seen.contains(port));
             if !open.is_empty() {
-                let is_untold = was_never_seen && !self.source.follows(host);
+                let has_missed_order = was_never_seen && !self.source.follows(host);
                 let detail = format!("strangers reach the closed ports {open:?} of {name}");
                 self.find_unless(
                     Check::PortReopened,
-                    &[(is_untold, Exemption::HostAway)],
+                    &[(has_missed_order, Exemption::HostAway)],
                     detail,
                 );
             }

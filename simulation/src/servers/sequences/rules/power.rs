@@ -339,14 +339,14 @@ impl World {
     /// Follows which servers run, and judges each start.
     pub(super) fn watch_starts(&mut self) {
         self.follow_volumes();
-        let of = |side| {
+        let engines_of = |side| {
             self.cluster(side)
                 .site
                 .engines
                 .iter()
                 .map(move |(host, engine)| (side, *host, engine))
         };
-        let guests = Side::BOTH.into_iter().flat_map(of);
+        let guests = Side::BOTH.into_iter().flat_map(engines_of);
         let guests = guests
             .flat_map(|(side, host, engine)| engine.guests.keys().map(move |id| (side, host, *id)));
         let guests = Vec::from_iter(guests);
@@ -368,10 +368,10 @@ impl World {
         let is_by_service = machine.is_crashed;
         let has_waited = machine.is_confirmed || machine.booted_at + ALONE_AFTER <= self.now;
         let has_waited = has_waited || is_by_service;
-        let is_told = self.cluster(side).site.outside.removed.contains(&host)
+        let knows_of_removal = self.cluster(side).site.outside.removed.contains(&host)
             && machine.connected_since + IN_FLIGHT <= self.now;
         let is_alone = has_waited
-            && !is_told
+            && !knows_of_removal
             && machine
                 .in_majority_since
                 .is_none_or(|since| self.now < since + IN_FLIGHT);
@@ -514,13 +514,13 @@ impl World {
     fn desire_current_power(&mut self, server: ServerKey, is_on: bool) {
         let at_source = (Side::Source, other_id(server.1));
         // Only the source can end a stop that it has caused, once the clusters are paired again.
-        let is_held = self
+        let is_stopped_by_source = self
             .site
             .state()
             .reported_state_of(server.1)
-            .is_some_and(|told| told.is_stopped_here);
+            .is_some_and(|reported| reported.is_stopped_here);
         if server.0 == Side::Source
-            || !(is_held || self.is_suspended(at_source) || self.is_deleted(at_source))
+            || !(is_stopped_by_source || self.is_suspended(at_source) || self.is_deleted(at_source))
         {
             self.judge.desired_powers.insert(
                 server,

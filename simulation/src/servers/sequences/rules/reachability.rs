@@ -64,7 +64,7 @@ fn addresses_of(server: &Server) -> Vec<Option<IpAddr>> {
 impl World {
     /// Records that a user has reviewed and changed a server's forwards.
     pub(in crate::servers::sequences) fn note_forwards(&mut self, id: ServerId) {
-        let now = self
+        let current_forwards = self
             .source
             .state()
             .server(id)
@@ -73,12 +73,12 @@ impl World {
         let grants = &mut self.judge.grants.servers;
         let before = std::mem::replace(
             &mut grants.entry(id).or_default().forwards,
-            BTreeSet::clone(&now),
+            BTreeSet::clone(&current_forwards),
         );
-        for options in grants.values_mut() {
-            options
+        for given in grants.values_mut() {
+            given
                 .forwards
-                .retain(|forward| !before.contains(forward) || now.contains(forward));
+                .retain(|forward| !before.contains(forward) || current_forwards.contains(forward));
         }
     }
 
@@ -138,13 +138,13 @@ impl World {
     /// Whether a server in service lacks a forward that no other one has either.
     pub(super) fn lacks_forward(&self, server: &Server) -> bool {
         let is_held = |entry: &(IpAddr, Forward)| {
-            let is_it = |(at, forward): (IpAddr, Forward)| {
+            let is_same_forward = |(at, forward): (IpAddr, Forward)| {
                 forward == entry.1 && (at == entry.0 || self.is_renumbered(entry.0))
             };
             self.source
                 .state()
                 .servers()
-                .any(|other| forwards_in(&other.profile).any(is_it))
+                .any(|other| forwards_in(&other.profile).any(is_same_forward))
         };
         has_trunks(&server.profile.options)
             && self
@@ -152,7 +152,7 @@ impl World {
                 .grants
                 .servers
                 .get(&server.id)
-                .is_some_and(|options| !options.forwards.iter().all(is_held))
+                .is_some_and(|given| !given.forwards.iter().all(is_held))
     }
 
     /// Whether forwards at this address follow their host to a new address. They do if it is the
@@ -167,18 +167,18 @@ impl World {
         let state = self.source.state();
         let mut findings = Vec::new();
         for (name, known) in &mut self.judge.grants.names {
-            let now = state
+            let current_holder = state
                 .certificate(name)
                 .and_then(|certificate| certificate.server);
-            let before = std::mem::replace(
+            let former_holder = std::mem::replace(
                 &mut known.holder,
-                now.map(|server| (server.id, server.profile.customer.clone())),
+                current_holder.map(|server| (server.id, server.profile.customer.clone())),
             );
-            let Some(holder) = now else {
+            let Some(holder) = current_holder else {
                 // A change of owner has removed the name, so no later copy of that server needs it.
-                if let Some((id, _)) = before.filter(|(id, _)| state.server(*id).is_some()) {
-                    for options in self.judge.grants.servers.values_mut() {
-                        options.names.remove(name);
+                if let Some((id, _)) = former_holder.filter(|(id, _)| state.server(*id).is_some()) {
+                    for given in self.judge.grants.servers.values_mut() {
+                        given.names.remove(name);
                     }
                     findings.extend(
                         state
@@ -200,7 +200,7 @@ impl World {
             let addresses = addresses_of(holder);
             let server = &holder.profile.name;
             let owner = &holder.profile.customer;
-            match before.filter(|(id, _)| *id == holder.id) {
+            match former_holder.filter(|(id, _)| *id == holder.id) {
                 Some((_, former))
                     if former != *owner
                         && ![&former, owner]
@@ -234,7 +234,7 @@ impl World {
 
     pub(super) fn check_names(&mut self) {
         let state = self.source.state();
-        let untold = state
+        let unreported = state
             .servers()
             .filter(|server| server.is_on && has_trunks(&server.profile.options))
             .find_map(|server| {
@@ -245,19 +245,19 @@ impl World {
                     .get(&server.id)?
                     .names
                     .iter()
-                    .find(|other_name| state.certificate(other_name).is_none())?;
-                let is_told = self.alerts_about(server).iter().any(|alert| {
+                    .find(|name| state.certificate(name).is_none())?;
+                let has_alert = self.alerts_about(server).iter().any(|alert| {
                     AlertKind::of(alert) == Some(AlertKind::CertificateNameLost)
                         && alert.subject.id == server.id.to_string()
                 });
-                (!is_told).then(|| {
+                (!has_alert).then(|| {
                     format!(
                         "the certificate of {} is not renewed for {name}, without an alert",
                         server.profile.name
                     )
                 })
             });
-        if let Some(detail) = untold {
+        if let Some(detail) = unreported {
             self.find(Check::NameUntold, detail);
         }
     }
@@ -266,13 +266,13 @@ impl World {
     pub(super) fn check_drains(&mut self) {
         let state = self.source.state();
         let announced = self.source.announced();
-        let untold = self
+        let unreported = self
             .source
             .members()
             .into_iter()
             .filter(|host| state.is_draining(*host))
             .find_map(|host| {
-                let is_there = |at: IpAddr| {
+                let is_served_by_host = |at: IpAddr| {
                     self.source
                         .views
                         .hosts
@@ -282,12 +282,12 @@ impl World {
                             (*by, claim.address) == (host, at) && self.source.follows(host)
                         })
                 };
-                let named = state.dependents_of(host);
+                let dependents = state.dependents_of(host);
                 let server = state.servers().find(|server| {
                     server.is_on
                         && server.place.host != host
-                        && forwards_in(&server.profile).any(|(at, _)| is_there(at))
-                        && named
+                        && forwards_in(&server.profile).any(|(at, _)| is_served_by_host(at))
+                        && dependents
                             .iter()
                             .all(|(other_server, ..)| other_server.id != server.id)
                 })?;
@@ -296,7 +296,7 @@ impl World {
                     server.profile.name
                 ))
             });
-        if let Some(detail) = untold {
+        if let Some(detail) = unreported {
             self.find(Check::DrainUntold, detail);
         }
     }

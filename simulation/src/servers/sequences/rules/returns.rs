@@ -45,12 +45,14 @@ impl World {
         if of == id && *outcome != TaskOutcome::Completed {
             self.note_deletion(server);
         } else if of == id {
-            let held = self.volume(server, task.at.host);
-            let had = self.judge.at_deletion.remove(&id);
-            if held
-                .zip(had)
-                .is_some_and(|(held, had)| had != 0 && !self.judge.writes.has(held, had))
-            {
+            let restored_write = self.volume(server, task.at.host);
+            let write_at_deletion = self.judge.at_deletion.remove(&id);
+            if restored_write.zip(write_at_deletion).is_some_and(
+                |(restored_write, write_at_deletion)| {
+                    write_at_deletion != 0
+                        && !self.judge.writes.has(restored_write, write_at_deletion)
+                },
+            ) {
                 self.find(
                     Check::WriteLost,
                     format!(

@@ -212,7 +212,7 @@ impl World {
         ];
         found
             .into_iter()
-            .find_map(|(what, is_so)| is_so.then_some(what))
+            .find_map(|(what, is_present)| is_present.then_some(what))
     }
 
     /// What a host of the shared pool should have removed, or should have attached.
@@ -227,15 +227,15 @@ impl World {
             .filter(|(host, _)| self.source.follows(**host) && state.is_shared(&shared(host)));
         sharing.find_map(|(host, engine)| {
             let name = |id| self.name((Side::Source, id));
-            if let Some((left, _)) = state
+            if let Some((first_leftover, _)) = state
                 .leftovers()
                 .find(|(leftover, _)| leftover.place.host == *host)
             {
                 return Some(format!(
                     "h{host} keeps {:?} of {} in {}",
-                    left.remains,
-                    name(left.server),
-                    left.place.pool
+                    first_leftover.remains,
+                    name(first_leftover.server),
+                    first_leftover.place.pool
                 ));
             }
             if let Some(server) = state.servers().find(|server| {

@@ -101,14 +101,14 @@ impl World {
         else {
             return None;
         };
-        let is_untold = match &state.batch(*batch)?.items.get(&server.id)?.state {
+        let is_unreported = match &state.batch(*batch)?.items.get(&server.id)?.state {
             BatchItemState::Running(_) => return None,
             BatchItemState::Failed(problem) => !["could not be rolled back", "was cancelled"]
                 .iter()
-                .any(|told| problem.detail.contains(told)),
+                .any(|phrase| problem.detail.contains(phrase)),
             BatchItemState::Done | BatchItemState::Cancelled | BatchItemState::Refused(..) => false,
         };
-        let holds = self
+        let keeps_write = self
             .volume((Side::Source, server.id), server.place.host)
             .is_some_and(|last| self.judge.writes.has(last, write));
         let detail = format!(
@@ -116,6 +116,6 @@ impl World {
             server.profile.name
         );
         self.judge.updates.insert(id, None);
-        (is_untold && holds).then(|| self.find(Check::HalfUpdated, detail))
+        (is_unreported && keeps_write).then(|| self.find(Check::HalfUpdated, detail))
     }
 }

@@ -96,25 +96,29 @@ impl Family {
 /// The rules that pass a NIC's ordinary packets. Each one tests the frame's MAC address and type
 /// last, since that is the most expensive comparison.
 pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
-    let high: Vec<_> = access
+    let high_ports: Vec<_> = access
         .closed_ports()
         .into_iter()
         .filter(|port| *port > LOW_PORTS)
         .collect();
     let mut ports = format!("@th,0,32 & {:#x} != 0", !LOW_PORTS);
-    if high.len() <= MAX_COMPARISONS {
-        ports.extend(high.iter().map(|port| format!(" @th,16,16 != {port}")));
+    if high_ports.len() <= MAX_COMPARISONS {
+        ports.extend(
+            high_ports
+                .iter()
+                .map(|port| format!(" @th,16,16 != {port}")),
+        );
     } else {
         ports += " th dport != @watched_ports";
     }
     let mut rules = Vec::new();
     for family in Family::BOTH {
-        let (kind, protocol) = if family == Family::V4 {
+        let (ether_type, protocol) = if family == Family::V4 {
             ("0800", "")
         } else {
             ("86dd", NO_EXTENSION)
         };
-        let frame = format!("@ll,48,64 0x{}{kind}", raw_mac(nic.mac));
+        let frame = format!("@ll,48,64 0x{}{ether_type}", raw_mac(nic.mac));
         for network in nic
             .addresses
             .iter()
@@ -167,9 +171,9 @@ pub(super) fn received(family: Family, access: &Access<'_>) -> Vec<String> {
 /// full mask is written, or `nft` would join the pieces. `!=` suits only a prefix of one piece.
 fn compare(offset: u32, operator: &str, prefix: IpNet) -> String {
     let piece = |start: u32| {
-        let unread = u32::from(prefix.max_prefix_len()) - start - 32;
+        let bits_after = u32::from(prefix.max_prefix_len()) - start - 32;
         let [mask, value] =
-            [prefix.netmask(), prefix.network()].map(|bits| (number(bits) >> unread) as u32);
+            [prefix.netmask(), prefix.network()].map(|bits| (number(bits) >> bits_after) as u32);
         format!(
             "@nh,{},32 & {mask:#x} {operator} {value:#x}",
             offset + start

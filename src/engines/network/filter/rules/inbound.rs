@@ -82,7 +82,7 @@ pub(super) struct Additions {
 impl Additions {
     /// Without inbound rules nothing is added for received packets, so calls pass one hook less.
     pub(super) fn new(ports: &InboundPorts, access: &Access<'_>) -> Self {
-        let mut added = Self {
+        let mut additions = Self {
             notes: NOTES,
             late_notes: LATE_NOTES,
             ..Self::default()
@@ -90,17 +90,17 @@ impl Additions {
         let template = if ports == InboundPorts::OPEN {
             VISITS.replace("$IF_ANSWER", IF_FROM_SERVICE)
         } else {
-            added.calls = &RTP;
-            added.judgement = Some("goto $ID_inbound");
+            additions.calls = &RTP;
+            additions.judgement = Some("goto $ID_inbound");
             VISITS.replace("$IF_ANSWER", IF_ASKED) + &inbound_chains(ports, access.phones)
         };
-        added.declarations = template
+        additions.declarations = template
             .replace("$ACCEPT_CALLS", &for_calls("accept"))
             .replace("$RETURN_CALLS", &for_calls("return"))
             .replace("$SIP_PORTS", &list(&access.sip_ports).unwrap_or_default())
             .replace("$SIP_RESPONSE", &raw_text(SIP_RESPONSE))
             .replace("$NO_CALL_PORTS", NO_CALL_PORTS);
-        added
+        additions
     }
 }
 
@@ -123,17 +123,17 @@ fn for_calls(verdict: &str) -> String {
 
 /// The template's placeholders and values that are the same for all servers.
 pub(super) fn fixed_words() -> [(&'static str, String); 10] {
-    let kept = format!("{}s", PortVisits::KEPT_SECONDS);
+    let retention = format!("{}s", PortVisits::KEPT_SECONDS);
     [
         ("$ASKED_SET", timed(ASKED)),
         ("$CROWDED_SET", timed(CROWDED)),
-        ("$SERVED_SET", timed((MAX_SERVED, &kept))),
+        ("$SERVED_SET", timed((MAX_SERVED, &retention))),
         (
             "$BARRED_SET",
             timed((MAX_BARRED, &format!("{BARRED_SECONDS}s"))),
         ),
         ("$PACE_SET", timed(PACED_PORTS)),
-        ("$NOTES_SET", timed((4, &kept))),
+        ("$NOTES_SET", timed((4, &retention))),
         ("$AGE_LIMIT", format!("{BEGUN_DAYS}d")),
         ("$BEGUN", BEGUN.to_string()),
         ("$PARTIAL", PARTIAL.to_string()),
@@ -145,16 +145,16 @@ pub(super) fn fixed_words() -> [(&'static str, String); 10] {
 fn lines_of(rule: &PortRule) -> Vec<String> {
     let ports = format!("{} dport {}", rule.protocol.name(), rule.ports);
     let mut networks = Vec::new();
-    let mut others = "goto $ID_bar";
+    let mut other_sources_verdict = "goto $ID_bar";
     for source in &rule.from {
         match source {
             OpenTo::Everybody => return vec![format!("{ports} return")],
-            OpenTo::Phones => others = "goto $ID_phone",
+            OpenTo::Phones => other_sources_verdict = "goto $ID_phone",
             OpenTo::Network(network) => networks.push(*network),
         }
     }
     let mut lines = admitting(&ports, &networks);
-    lines.push(format!("{ports} {others}"));
+    lines.push(format!("{ports} {other_sources_verdict}"));
     lines
 }
 

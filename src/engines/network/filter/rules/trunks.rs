@@ -42,9 +42,9 @@ const TCP_HEADERS: [usize; 2] = [5, 8];
 /// The declarations of the port's sets and chains.
 pub(super) fn declarations() -> String {
     let mut rules = first_bytes("meta l4proto udp", 64, &METHODS);
-    for words in TCP_HEADERS {
-        let segment = format!("tcp doff {words}");
-        let start = 32 * words;
+    for header_words in TCP_HEADERS {
+        let segment = format!("tcp doff {header_words}");
+        let start = 32 * header_words;
         rules.extend(first_bytes(
             &segment,
             start,
@@ -67,7 +67,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
                     is_toll,
                 }: &TollPrefix| {
         let digits = (text.len()..text.len() + digits)
-            .map(|at| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * at));
+            .map(|index| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * index));
         let verdict = if *is_toll {
             "goto $ID_ending"
         } else {
@@ -84,7 +84,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
     };
     let invites =
         INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
-    let back = |network: &IpNet| match network.addr() {
+    let reflect_rule = |network: &IpNet| match network.addr() {
         IpAddr::V4(address) => format!("ip saddr {address} ip saddr set ip daddr ip daddr set {address} udp checksum set 0"),
         IpAddr::V6(address) => format!("ip6 saddr {address} ip6 saddr set ip6 daddr ip6 daddr set {address}"),
     } + " fwd to \"$PORT\"";
@@ -93,7 +93,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
         .replace("$CARD", &nic.mac.to_string())
         .replace(
             "$BACK",
-            &Vec::from_iter(nic.addresses.iter().map(back)).join("\n"),
+            &Vec::from_iter(nic.addresses.iter().map(reflect_rule)).join("\n"),
         )
         .replace(
             "$PREFIXES",
@@ -157,10 +157,10 @@ pub(super) fn dialog_key(uri: &str) -> String {
 }
 
 /// The rules for packets whose data begins at the bit `start` of their transport header.
-fn first_bytes(packets: &str, start: usize, methods: &[&str]) -> Vec<String> {
+fn first_bytes(packet_match: &str, start: usize, methods: &[&str]) -> Vec<String> {
     let rule = |text: &str, verdict| {
         format!(
-            "{packets} @th,{start},{} 0x{} {verdict}",
+            "{packet_match} @th,{start},{} 0x{} {verdict}",
             8 * text.len(),
             HEXLOWER.encode(text.as_bytes())
         )

@@ -22,20 +22,20 @@ impl ChallengeTargets {
     pub(super) fn of(compute: &Compute, server: Option<&Server>) -> Self {
         // If nothing moves the route, the provider sends the traffic to a host that the cluster
         // does not know.
-        let has_unknown_way = |server: &Server| {
-            let mut all = server
+        let has_unknown_entry_host = |server: &Server| {
+            let mut addresses = server
                 .profile
                 .addresses()
                 .map(|address| address.address)
                 .chain(server.forwards().map(|forwards| forwards.outside.address));
-            all.any(|address| {
+            addresses.any(|address| {
                 compute.network_with(address).is_some_and(|network| {
                     compute.routing_of(network).is_routed
                         && compute.follows(network) == AddressFailover::No
                 })
             })
         };
-        let hosts = match server.filter(|server| !has_unknown_way(server)) {
+        let hosts = match server.filter(|server| !has_unknown_entry_host(server)) {
             Some(server) => Vec::from_iter(
                 server
                     .forwards()
@@ -128,7 +128,7 @@ impl<'a> Challenges<'a> {
     /// Serves the HTTP challenges. Success at one target is enough, since the name may resolve to
     /// that one.
     async fn serve(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
-        let of_server = self
+        let server_listener = self
             .targets
             .server
             .map(|(host, server)| (host, Some(server)));
@@ -137,18 +137,18 @@ impl<'a> Challenges<'a> {
             .hosts
             .iter()
             .map(|host| (*host, None))
-            .chain(of_server);
+            .chain(server_listener);
         let listen = |(host, server)| {
             self.engines.open_session_at(
                 host,
                 SessionRequest::Certificate(CertificateSession::Http(server, answers.clone())),
             )
         };
-        let mut opened = join_all(listeners.map(listen)).await;
-        if opened.iter().all(Result::is_err) {
-            opened.pop().transpose()?;
+        let mut open_results = join_all(listeners.map(listen)).await;
+        if open_results.iter().all(Result::is_err) {
+            open_results.pop().transpose()?;
         }
-        self.sessions.extend(opened.into_iter().flatten());
+        self.sessions.extend(open_results.into_iter().flatten());
         Ok(())
     }
 

@@ -61,11 +61,11 @@ impl ConsoleCertificateTask {
     fn new_certificates(&mut self) -> Vec<CertificateIssued> {
         let has_keys = !self.engines.is_sensor_only(self.engines.local_host_id());
         let views = self.engines.host.views();
-        let of_consoles = views
+        let console_certificates = views
             .compute
             .certificates()
             .take_while(|certificate| has_keys && certificate.server.is_none());
-        let wanted = BTreeMap::from_iter(of_consoles.filter_map(|certificate| {
+        let wanted = BTreeMap::from_iter(console_certificates.filter_map(|certificate| {
             certificate
                 .names
                 .first()

@@ -49,7 +49,7 @@ impl BackgroundTask for GuestCertificateTask {
         } else {
             Next::After(Self::PAUSE)
         };
-        let results = join_all(due.iter().map(|other_due| self.install(other_due))).await;
+        let results = join_all(due.iter().map(|installation| self.install(installation))).await;
         let mut outcome = BackgroundTaskOutcome::ok(next);
         for (
             Due {
@@ -60,7 +60,7 @@ impl BackgroundTask for GuestCertificateTask {
             result,
         ) in due.into_iter().zip(results)
         {
-            let (at, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
+            let (next_poll, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
             let is_in_use = matches!(result, Ok(true));
             let problem = result.err().map(|error| one_line(&format!("{error:#}")));
             let mut pause = if is_in_use {
@@ -77,7 +77,7 @@ impl BackgroundTask for GuestCertificateTask {
                 misses.saturating_add(1)
             };
             if problem.is_none() || *misses > QUIET_FAILURES {
-                let seen = CertificateInstalled {
+                let report = CertificateInstalled {
                     subject,
                     serial: issued.serial,
                     run,
@@ -87,7 +87,7 @@ impl BackgroundTask for GuestCertificateTask {
                 if let Err(problem) = self
                     .engines
                     .submit_and_await(ComputeCommand::Certificate(CertificateCommand::Installed(
-                        seen,
+                        report,
                     )))
                     .await
                 {
@@ -95,7 +95,7 @@ impl BackgroundTask for GuestCertificateTask {
                     pause = PAUSES.0;
                 }
             }
-            *at = self.engines.host.clocks.now().monotonic + pause;
+            *next_poll = self.engines.host.clocks.now().monotonic + pause;
         }
         outcome
     }
@@ -112,7 +112,7 @@ impl GuestCertificateTask {
     /// The due installations that have waited longest.
     fn due(&mut self) -> Vec<Due> {
         let host = &self.engines.host;
-        let before = std::mem::take(&mut self.next_polls);
+        let previous_polls = std::mem::take(&mut self.next_polls);
         let mut due = Vec::new();
         let views = host.views();
         let now = host.clocks.now().monotonic;
@@ -125,18 +125,18 @@ impl GuestCertificateTask {
         {
             if server.place.host == host.identity.host {
                 let key = (issued.pem.key, server.condition.1);
-                let (at, _) = *self
+                let (next_poll, _) = *self
                     .next_polls
                     .entry(key)
-                    .or_insert(before.get(&key).copied().unwrap_or_default());
-                if at <= now {
-                    due.push((at, server, issued));
+                    .or_insert(previous_polls.get(&key).copied().unwrap_or_default());
+                if next_poll <= now {
+                    due.push((next_poll, server, issued));
                 }
             }
         }
-        due.sort_by_key(|(at, ..)| *at);
-        let first = due.into_iter().take(MAX_AT_ONCE);
-        first
+        due.sort_by_key(|(next_poll, ..)| *next_poll);
+        let longest_waiting = due.into_iter().take(MAX_AT_ONCE);
+        longest_waiting
             .map(|(_, server, issued)| Due {
                 subject: server.subject(),
                 run: server.condition.1,
@@ -161,10 +161,10 @@ impl GuestCertificateTask {
         {
             (0, _) => Ok(true),
             (UNCHECKED, _) => Ok(false),
-            (code, said) if said.trim().is_empty() => {
+            (code, output) if output.trim().is_empty() => {
                 anyhow::bail!("its shell has ended with {code}")
             }
-            (_, said) => anyhow::bail!("in {}: {said}", subject.name),
+            (_, output) => anyhow::bail!("in {}: {output}", subject.name),
         }
     }
 }

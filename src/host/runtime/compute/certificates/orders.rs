@@ -87,12 +87,12 @@ impl CertificateOrderTask {
             self.order(&due, &authority, &mut challenges),
         )
         .await;
-        let at = self.0.host.clocks.now().wall;
+        let now = self.0.host.clocks.now().wall;
         let hook_problem = challenges.end();
         match result.context("the order takes too long").flatten() {
             Ok(issued) => CertificateCommand::Issued(issued),
             Err(error) => {
-                let first = if hook_problem.is_some()
+                let prefix = if hook_problem.is_some()
                     && !error
                         .to_string()
                         .starts_with(CertificateFailed::RATE_LIMITED)
@@ -101,12 +101,12 @@ impl CertificateOrderTask {
                 } else {
                     ""
                 };
-                let problem = one_line(&format!("{first}{error:#}"));
-                let not_before = authority.not_before(at);
+                let problem = one_line(&format!("{prefix}{error:#}"));
+                let not_before = authority.not_before(now);
                 CertificateCommand::Failed(CertificateFailed {
                     server: due.server,
                     names: due.names,
-                    at,
+                    at: now,
                     problem,
                     hook_problem,
                     not_before,

@@ -39,12 +39,12 @@ impl BackgroundTask for RevocationTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
-        let noting = self.note(now).await;
-        if let Some((account, noted)) = self.due(now) {
-            let names = noted.names.join(", ");
+        let record_result = self.note(now).await;
+        if let Some((account, certificate)) = self.due(now) {
+            let names = certificate.names.join(", ");
             let describe =
                 |why: String| one_line(&format!("cannot revoke a certificate for {names}: {why}"));
-            match self.revoke(account, noted.clone()).await {
+            match self.revoke(account, certificate.clone()).await {
                 Ok(None) => {}
                 Ok(Some(refusal)) => {
                     self.refused = Some((now.after(REFUSAL_SHOWN), describe(refusal)))
@@ -52,11 +52,11 @@ impl BackgroundTask for RevocationTask {
                 Err(error) => {
                     let problem = describe(format!("{error:#}"));
                     self.failed
-                        .insert(noted.serial, (now.after(RETRY_DELAY), problem));
+                        .insert(certificate.serial, (now.after(RETRY_DELAY), problem));
                 }
             }
         }
-        if let Err(error) = noting {
+        if let Err(error) = record_result {
             let problem = format!("cannot read a server's certificate: {error:#}");
             return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
         }
@@ -105,10 +105,10 @@ impl RevocationTask {
         let views = self.engines.host.views();
         let due = Vec::from_iter(views.compute.certificates_to_revoke(now));
         self.failed
-            .retain(|serial, _| due.iter().any(|noted| noted.serial == *serial));
-        let is_ready = |noted: &&CertificateNoted| {
+            .retain(|serial, _| due.iter().any(|certificate| certificate.serial == *serial));
+        let is_ready = |certificate: &&CertificateNoted| {
             self.failed
-                .get(&noted.serial)
+                .get(&certificate.serial)
                 .is_none_or(|(retry, _)| *retry <= now)
         };
         Some((

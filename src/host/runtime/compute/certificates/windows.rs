@@ -88,30 +88,31 @@ impl RenewalWindowTask {
 
     fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
         let views = self.engines.host.views();
-        let before = std::mem::take(&mut self.next_polls);
+        let previous_polls = std::mem::take(&mut self.next_polls);
         let settings = &views.compute.acme()?.settings;
-        let all = views
+        let certificates = views
             .compute
             .certificates()
             .filter_map(|certificate| certificate.record.issued.as_ref());
-        let all = Vec::from_iter(all.filter(|certificate_issued| {
-            certificate_issued.directory == settings.directory && now < certificate_issued.renew_at
-        }));
+        let certificates = Vec::from_iter(
+            certificates
+                .filter(|issued| issued.directory == settings.directory && now < issued.renew_at),
+        );
         // Delay a new certificate's first poll. A CA that finds each new certificate overdue then
         // causes only one order per delay.
-        let first = |certificate_issued: &CertificateIssued| {
+        let next_poll_entry = |issued: &CertificateIssued| {
             (
-                certificate_issued.pem.key,
-                before
-                    .get(&certificate_issued.pem.key)
+                issued.pem.key,
+                previous_polls
+                    .get(&issued.pem.key)
                     .copied()
                     .unwrap_or(now.after(WAITS.0)),
             )
         };
-        self.next_polls = all.iter().copied().map(first).collect();
-        let due = all.into_iter().find(|certificate_issued| {
+        self.next_polls = certificates.iter().copied().map(next_poll_entry).collect();
+        let due = certificates.into_iter().find(|issued| {
             self.next_polls
-                .get(&certificate_issued.pem.key)
+                .get(&issued.pem.key)
                 .is_some_and(|at| *at <= now)
         })?;
         Some((settings.clone(), due.clone()))

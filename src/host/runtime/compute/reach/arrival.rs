@@ -63,21 +63,22 @@ impl Arrival {
             .filter(|(last, _)| *last == reach)
             .map_or(waited, |(_, since)| since);
         self.finding = Some((reach, since));
-        let has_lasted = since + self.timeout <= waited || self.boot_limit + self.timeout <= waited;
-        let (missing, is_over) = match reach {
+        let has_timed_out =
+            since + self.timeout <= waited || self.boot_limit + self.timeout <= waited;
+        let (reason, is_over) = match reach {
             Reach::Outside => return Some(Ok(())),
             Reach::Nearby | Reach::Silent if has_served => return Some(Ok(())),
             Reach::Nearby if !self.answered_unknown_sources => return Some(Ok(())),
             // A move is never rolled back on a guess.
-            Reach::Unknown => return has_lasted.then_some(Ok(())),
-            Reach::Nearby => ("it answers no SIP from outside its subnet", has_lasted),
-            Reach::NoGateway => ("its gateway does not answer it", has_lasted),
-            Reach::Ended => ("it no longer runs", has_lasted),
+            Reach::Unknown => return has_timed_out.then_some(Ok(())),
+            Reach::Nearby => ("it answers no SIP from outside its subnet", has_timed_out),
+            Reach::NoGateway => ("its gateway does not answer it", has_timed_out),
+            Reach::Ended => ("it no longer runs", has_timed_out),
             Reach::Silent => ("it fails its check", self.boot_limit <= waited),
         };
         is_over.then(|| {
             Err(format!(
-                "{} s after its arrival, {missing}",
+                "{} s after its arrival, {reason}",
                 waited.as_secs()
             ))
         })
@@ -148,9 +149,12 @@ mod tests {
 
     #[test]
     fn a_hook_gets_its_time_and_changing_findings_end_the_wait_too() {
-        let late = |second| (if second < 90 { NoGateway } else { Outside }, false);
-        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, true), late), Ok(90));
-        assert!(verdict(Arrival::new(true, BOOT_LIMIT, false), late).is_err());
+        let late_gateway = |second| (if second < 90 { NoGateway } else { Outside }, false);
+        assert_eq!(
+            verdict(Arrival::new(true, BOOT_LIMIT, true), late_gateway),
+            Ok(90)
+        );
+        assert!(verdict(Arrival::new(true, BOOT_LIMIT, false), late_gateway).is_err());
         let changing = |second| (if second % 2 == 0 { NoGateway } else { Nearby }, false);
         let ended = verdict(Arrival::new(true, BOOT_LIMIT, false), changing);
         assert_eq!(
@@ -160,9 +164,12 @@ mod tests {
     }
 
     /// The second at which the move is done, or why it is rolled back.
-    fn verdict(mut arrival: Arrival, seen: impl Fn(u64) -> (Reach, bool)) -> Result<u64, String> {
+    fn verdict(
+        mut arrival: Arrival,
+        check_at: impl Fn(u64) -> (Reach, bool),
+    ) -> Result<u64, String> {
         let poll = |second| {
-            let (reach, has_served) = seen(second);
+            let (reach, has_served) = check_at(second);
             Some(
                 arrival
                     .see(reach, has_served, Duration::from_secs(second))?

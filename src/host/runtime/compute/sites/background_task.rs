@@ -89,10 +89,10 @@ impl SiteTask {
             )
         };
         let reported = || self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known = reported()
-            .get(name)
-            .is_some_and(|(at, known)| *known == servers && now < *at + STATES_REPEAT_INTERVAL);
-        if !is_known
+        let is_up_to_date = reported().get(name).is_some_and(|(at, last_states)| {
+            *last_states == servers && now < *at + STATES_REPEAT_INTERVAL
+        });
+        if !is_up_to_date
             && !servers.is_empty()
             && self
                 .engines
@@ -106,21 +106,28 @@ impl SiteTask {
 
     /// Polls a site, and sends it the lists if they are due. A site that does not answer has an
     /// alert of its own, so only refused lists are a problem here.
-    async fn sync_site(&self, name: &str, before: Option<Sent>) -> (Option<Sent>, Option<Problem>) {
+    async fn sync_site(
+        &self,
+        name: &str,
+        last_attempt: Option<Sent>,
+    ) -> (Option<Sent>, Option<Problem>) {
         let now = self.engines.host.clocks.now().monotonic;
         // Send the states first, or the site would restart a deleted server whose failback is no
         // longer open.
         self.send_states(name, now).await;
-        let answers = self.engines.follow_site(name).await.is_ok();
-        if !answers || before.is_some_and(|sent| now < sent.at + LISTS_INTERVAL) {
-            return (before, None);
+        let is_reachable = self.engines.follow_site(name).await.is_ok();
+        if !is_reachable || last_attempt.is_some_and(|sent| now < sent.at + LISTS_INTERVAL) {
+            return (last_attempt, None);
         }
         let lists = self.lists();
         let hash = Sha256::digest(serde_json::to_vec(&lists).unwrap_or_default()).into();
-        let is_known = |(known, at): &([u8; 32], Duration)| {
-            *known == hash && now < *at + LISTS_REPEAT_INTERVAL
+        let is_up_to_date = |(accepted_hash, at): &([u8; 32], Duration)| {
+            *accepted_hash == hash && now < *at + LISTS_REPEAT_INTERVAL
         };
-        if let Some(accepted) = before.and_then(|sent| sent.accepted).filter(is_known) {
+        if let Some(accepted) = last_attempt
+            .and_then(|sent| sent.accepted)
+            .filter(is_up_to_date)
+        {
             return (
                 Some(Sent {
                     at: now,
@@ -153,10 +160,10 @@ impl BackgroundTask for SiteTask {
                 .filter(|site| site.policy().is_none());
             sites.map(|site| (site.id, site.name.clone())).collect()
         };
-        let visits = targets
+        let syncs = targets
             .iter()
             .map(|(id, name)| self.sync_site(name, self.sent.get(id).copied()));
-        let (sent, problems): (Vec<_>, Vec<_>) = join_all(visits).await.into_iter().unzip();
+        let (sent, problems): (Vec<_>, Vec<_>) = join_all(syncs).await.into_iter().unzip();
         self.sent = targets
             .iter()
             .zip(sent)

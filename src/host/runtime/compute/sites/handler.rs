@@ -78,25 +78,25 @@ impl PairingHandler for SiteHandler {
         async move { self.engines.open_pairing_key(sealed?).await.ok() }.boxed()
     }
 
-    fn is_paired(&self, visitor: PairingClient) -> bool {
-        self.source(visitor.pairing)
-            .is_some_and(|site| site.pin == Some(visitor.pin))
+    fn is_paired(&self, client: PairingClient) -> bool {
+        self.source(client.pairing)
+            .is_some_and(|site| site.pin == Some(client.pin))
     }
 
-    fn serve(self: Arc<Self>, visitor: PairingClient, mut stream: RawStream) -> Serving {
+    fn serve(self: Arc<Self>, client: PairingClient, mut stream: RawStream) -> Serving {
         Box::pin(async move {
-            let Some(site) = self.source(visitor.pairing) else {
+            let Some(site) = self.source(client.pairing) else {
                 return;
             };
-            let served = if site.pin == Some(visitor.pin) {
+            let served = if site.pin == Some(client.pin) {
                 tokio::select! {
                     served = self.serve_source(&site, &mut stream) => served,
-                    () = self.until_unpaired(visitor) => Err(Problem::new(ProblemCode::Invalid, "the pairing has ended")),
+                    () = self.until_unpaired(client) => Err(Problem::new(ProblemCode::Invalid, "the pairing has ended")),
                 }
             } else {
                 let serving = timeout(
                     UNPAIRED_TIMEOUT,
-                    self.serve_unpaired(&site, visitor, &mut stream),
+                    self.serve_unpaired(&site, client, &mut stream),
                 );
                 serving
                     .await
@@ -106,7 +106,7 @@ impl PairingHandler for SiteHandler {
                 Ok(FollowUp::Nothing) => {}
                 Ok(follow_up) => tokio::select! {
                     () = self.transfer(&site, follow_up, stream) => {}
-                    () = self.until_unpaired(visitor) => {}
+                    () = self.until_unpaired(client) => {}
                 },
                 Err(problem) => {
                     tracing::info!(site = site.name, %problem, "refused a request of another cluster");
@@ -153,8 +153,8 @@ impl SiteHandler {
             .cloned()
     }
 
-    async fn until_unpaired(&self, visitor: PairingClient) {
-        while self.is_paired(visitor) {
+    async fn until_unpaired(&self, client: PairingClient) {
+        while self.is_paired(client) {
             sleep(KEEP_ALIVE_INTERVAL).await;
         }
     }
@@ -173,7 +173,7 @@ impl SiteHandler {
     async fn serve_unpaired(
         &self,
         site: &Site,
-        visitor: PairingClient,
+        client: PairingClient,
         stream: &mut RawStream,
     ) -> Result<FollowUp, Problem> {
         let SiteRequest::Pair(secret) = wire::read(stream, MAX_UNPAIRED_BYTES).await?? else {
@@ -183,7 +183,7 @@ impl SiteHandler {
             ));
         };
         let secret_hash = Sha256::digest(secret).into();
-        let pin = visitor.pin;
+        let pin = client.pin;
         self.engines
             .report_remote(RemoteReport::Paired {
                 site: site.name.clone(),
@@ -348,10 +348,10 @@ impl SiteHandler {
     fn inventory(&self, site: &Site) -> Option<SiteInventory> {
         let compute = &self.engines.host.views().compute;
         let policy = site.policy()?;
-        let held = compute
+        let held_points = compute
             .servers_of_source(&site.name)
             .flat_map(|(id, _)| compute.held_points(id, policy));
-        let points = held.map(|(point, held_until)| PointAtSite {
+        let points = held_points.map(|(point, held_until)| PointAtSite {
             server: site.other_id(point.server),
             name: point.profile.name.clone(),
             id: point.id,
@@ -394,13 +394,13 @@ impl SiteHandler {
         let exempt = host.hosts_addresses();
         let storing = tokio::task::spawn_blocking(move || {
             let exempt = Vec::from_iter(exempt.into_iter().map(IpNet::from));
-            let (named, left_out) = match feeds::read(blocked.as_bytes(), &exempt) {
+            let (entries, left_out) = match feeds::read(blocked.as_bytes(), &exempt) {
                 Ok(read) => (read.named, read.left_out),
                 Err(_) => (FeedEntries::of(std::iter::empty()), blocked.lines().count()),
             };
             let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-            let file = files.put(named.write().as_bytes()).map_err(lost)?;
-            Ok::<_, Problem>((file, (count(named.len()), count(left_out))))
+            let file = files.put(entries.write().as_bytes()).map_err(lost)?;
+            Ok::<_, Problem>((file, (count(entries.len()), count(left_out))))
         });
         let (file, counts) = storing.await.map_err(lost)??;
         allowed.truncate(SiteAllowlistSet::MAX);
@@ -415,11 +415,11 @@ impl SiteHandler {
 
     /// Refuses a transfer unless the source's replicas are stored on this host.
     fn require_own_host(&self, site: &Site) -> Result<(), Problem> {
-        let holder = site
+        let other_host = site
             .policy()
             .map(|policy| policy.host)
             .filter(|host| *host != self.engines.local_host_id());
-        holder.map_or(Ok(()), |host| {
+        other_host.map_or(Ok(()), |host| {
             let detail = format!(
                 "the address leads to another host than {}, which keeps the copies",
                 self.engines.host_name(host)
@@ -462,25 +462,25 @@ impl SiteHandler {
         let source_server = compute
             .source_server(copy.server)
             .ok_or_else(|| invalid("it has not recorded the offer"))?;
-        let kept = compute
+        let existing_pool = compute
             .points_from_site(copy.server)
             .find(|point| point.id == copy.point)
             .map(|point| &point.place);
-        let expected = source_server
+        let expected_pool = source_server
             .expected
             .as_ref()
             .filter(|(point, _)| *point == copy.point)
-            .map(|(_, permit)| permit);
-        let permit = kept
-            .or(expected)
+            .map(|(_, pool)| pool);
+        let pool = existing_pool
+            .or(expected_pool)
             .ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute
             .room_of_source(&site.name)
             .zip(quota)
-            .map(|(room, quota)| {
+            .map(|(free_bytes, quota)| {
                 (
-                    room,
+                    free_bytes,
                     Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)),
                 )
             });
@@ -490,7 +490,7 @@ impl SiteHandler {
                 epoch: source_server.epoch,
             },
             copy.point,
-            permit,
+            pool,
         );
         let admission = Admission {
             request,
@@ -514,7 +514,7 @@ impl SiteHandler {
         let server = offer.copy.server;
         let point = offer.copy.point;
         let pool = offer.admission.request.to_pool.clone();
-        let is_kept = self
+        let is_recorded = self
             .engines
             .host
             .views()
@@ -524,8 +524,8 @@ impl SiteHandler {
         let mut bytes = arrival.bytes;
         // An earlier attempt has left the snapshot in the pool, and its size must still be counted.
         if bytes == 0
-            && !is_kept
-            && let EngineResponse::Bytes(whole) = self
+            && !is_recorded
+            && let EngineResponse::Bytes(total_bytes) = self
                 .engines
                 .client
                 .execute(EngineRequest::Measure {
@@ -535,7 +535,7 @@ impl SiteHandler {
                 })
                 .await?
         {
-            bytes = whole;
+            bytes = total_bytes;
         }
         let has_bypassed = self
             .engines
@@ -544,7 +544,7 @@ impl SiteHandler {
             .compute
             .point_bypassed_by(server, arrival.base)
             .is_some();
-        if has_bypassed && !is_kept {
+        if has_bypassed && !is_recorded {
             self.engines
                 .report_remote(RemoteReport::BuiltOn {
                     source: site.name.clone(),
@@ -589,31 +589,31 @@ impl SiteHandler {
             is_last,
         };
         let began = Instant::now();
-        let mut reported = Instant::now();
-        let mut asked = None;
+        let mut last_keep_alive = Instant::now();
+        let mut requested_at_revision = None;
         while began.elapsed() < SNAPSHOT_TIMEOUT {
             let revision = Some(self.engines.host.views().compute.revision());
-            if std::mem::replace(&mut asked, revision) != revision {
+            if std::mem::replace(&mut requested_at_revision, revision) != revision {
                 self.engines.report_remote(wanted.clone()).await?;
             }
             {
                 let compute = &self.engines.host.views().compute;
-                let with_point = compute.server(server).filter(|other_server| {
-                    compute.point(server, point, &other_server.place).is_some()
+                let server_with_snapshot = compute.server(server).filter(|local_server| {
+                    compute.point(server, point, &local_server.place).is_some()
                 });
-                if let Some(other_server) = with_point {
+                if let Some(local_server) = server_with_snapshot {
                     return Ok(transfer_of(
                         EpochToken {
                             server,
-                            epoch: other_server.epoch,
+                            epoch: local_server.epoch,
                         },
                         point,
-                        &other_server.place,
+                        &local_server.place,
                     ));
                 }
             }
-            if reported.elapsed() >= KEEP_ALIVE_INTERVAL {
-                reported = Instant::now();
+            if last_keep_alive.elapsed() >= KEEP_ALIVE_INTERVAL {
+                last_keep_alive = Instant::now();
                 wire::send_frame(stream, Frame::Data(Vec::new())).await?;
             }
             sleep(POLL_INTERVAL).await;
@@ -635,18 +635,14 @@ async fn answer(
 }
 
 /// Describes a transfer into or out of a pool for this host's engine service.
-fn transfer_of(
-    epoch_token: EpochToken,
-    point: RecoveryPointId,
-    permit: &PoolRef,
-) -> TransferRequest {
+fn transfer_of(epoch_token: EpochToken, point: RecoveryPointId, pool: &PoolRef) -> TransferRequest {
     TransferRequest {
         task: TaskId::new(point.get()),
         epoch_token,
         point,
-        from_pool: permit.pool.clone(),
-        to_host: permit.host,
-        to_pool: permit.pool.clone(),
+        from_pool: pool.pool.clone(),
+        to_host: pool.host,
+        to_pool: pool.pool.clone(),
         expected_base: None,
         limit_mbps: None,
         is_return: false,

@@ -74,21 +74,28 @@ impl FromStr for Invitation {
                 .strip_prefix(VERSION)?
                 .strip_prefix('.')?
                 .split_once('@')?;
-            let part = |at: usize| {
-                PairingId::parse(digits.get(at * 32..(at + 1) * 32)?).map(PairingId::get)
+            // The digits are five groups of 32: the id, the pin (two) and the secret (two). The
+            // check digits follow.
+            let read_16_bytes = |index: usize| {
+                PairingId::parse(digits.get(index * 32..(index + 1) * 32)?).map(PairingId::get)
             };
-            let long = |at: usize| [part(at)?, part(at + 1)?].concat().try_into().ok();
-            let id = PairingId::new(part(0)?);
+            let read_32_bytes = |index: usize| {
+                [read_16_bytes(index)?, read_16_bytes(index + 1)?]
+                    .concat()
+                    .try_into()
+                    .ok()
+            };
+            let id = PairingId::new(read_16_bytes(0)?);
             let address = address.to_owned();
             let invitation = Self {
                 id,
-                pin: long(1)?,
-                secret: long(3)?,
+                pin: read_32_bytes(1)?,
+                secret: read_32_bytes(3)?,
                 address,
             };
-            let is_whole = digits.get(160..)? == invitation.check_digits()
+            let is_intact = digits.get(160..)? == invitation.check_digits()
                 && split_address(&invitation.address).is_some();
-            is_whole.then_some(invitation)
+            is_intact.then_some(invitation)
         };
         parse().ok_or_else(|| {
             let detail = "that is no invitation, or only a part of one; give all that `palisade site invite` has \
@@ -181,7 +188,7 @@ impl EngineHost {
     pub(in crate::runtime::compute) async fn use_invitation(
         &self,
         text: &str,
-        wanted: Option<PairingId>,
+        expected_id: Option<PairingId>,
     ) -> Result<Pairing, Problem> {
         let Invitation {
             id,
@@ -195,30 +202,30 @@ impl EngineHost {
                 "this invitation is this cluster's own; use it at the cluster that is to replicate here",
             );
         }
-        if wanted.is_some_and(|wanted| wanted != id) {
+        if expected_id.is_some_and(|expected_id| expected_id != id) {
             return refuse(
                 "this invitation is for another pairing than the site of this name; choose another name",
             );
         }
-        let known = self
+        let existing_site = self
             .host
             .views()
             .compute
             .sites()
             .find(|state| state.site.id == id)
             .map(|state| state.site.clone());
-        if wanted.is_none()
-            && let Some(known) = known
+        if expected_id.is_none()
+            && let Some(existing_site) = existing_site
         {
-            return refuse(&match known.pin == Some(pin) {
+            return refuse(&match existing_site.pin == Some(pin) {
                 true => format!(
                     "this invitation was used already, for the site {}",
-                    known.name
+                    existing_site.name
                 ),
                 false => {
                     format!(
                         "this invitation is for the site {0}; run `palisade site add {0}`",
-                        known.name
+                        existing_site.name
                     )
                 }
             });

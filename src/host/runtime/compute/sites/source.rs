@@ -90,7 +90,7 @@ impl Target {
             let answer = wire::read(&mut stream, MAX_MESSAGE_BYTES).await?;
             Ok::<_, Problem>((stream, answer))
         };
-        let said = |what: &str, problem: Problem| {
+        let with_site_name = |what: &str, problem: Problem| {
             Problem::new(
                 problem.code,
                 format!("the site {} {what}: {problem}", self.name),
@@ -98,26 +98,29 @@ impl Target {
         };
         let (stream, answer) = exchange
             .await
-            .map_err(|problem| said("is unreachable", problem))?;
-        Ok((stream, answer.map_err(|problem| said("refuses", problem))?))
+            .map_err(|problem| with_site_name("is unreachable", problem))?;
+        Ok((
+            stream,
+            answer.map_err(|problem| with_site_name("refuses", problem))?,
+        ))
     }
 
     pub(super) async fn ask<T: DeserializeOwned>(
         &self,
         request: &SiteRequest,
     ) -> Result<T, Problem> {
-        let late = |_| lost(format!("the site {} does not answer in time", self.name));
+        let timeout_problem = |_| lost(format!("the site {} does not answer in time", self.name));
         timeout(REQUEST_TIMEOUT, self.open(request))
             .await
-            .map_err(late)?
+            .map_err(timeout_problem)?
             .map(|(_, answer)| answer)
     }
 
     /// Adds the site's name to the error of a transfer, which speaks only of "source" and "target".
-    fn named(&self, other: &str, problem: Problem) -> Problem {
+    fn named(&self, prefix: &str, problem: Problem) -> Problem {
         let detail = problem
             .detail
-            .strip_prefix(other)
+            .strip_prefix(prefix)
             .map(|rest| format!("the site {}{rest}", self.name));
         Problem::new(problem.code, detail.unwrap_or(problem.detail))
     }
@@ -139,7 +142,7 @@ impl EngineHost {
             .compute
             .site(name)
             .map(|state| state.site.clone());
-        let known = site.and_then(|site| match site.role {
+        let connection_details = site.and_then(|site| match site.role {
             SiteRole::Target(address) => Some((address, site.id, site.key, site.pin?)),
             SiteRole::Source(_) => None,
         });
@@ -149,7 +152,7 @@ impl EngineHost {
                 format!("no site {name} keeps replicas of this cluster"),
             )
         };
-        let (address, id, key, pin) = known.ok_or_else(unknown)?;
+        let (address, id, key, pin) = connection_details.ok_or_else(unknown)?;
         Ok(Target {
             name: name.to_owned(),
             address,
@@ -194,12 +197,12 @@ impl EngineHost {
         is_last: bool,
     ) -> Result<Transfer, Problem> {
         let target = self.target(site).await?;
-        let wanted = SiteRequest::Return {
+        let return_request = SiteRequest::Return {
             server: request.epoch_token.server,
             point: request.point,
             is_last,
         };
-        let (stream, ()) = target.open(&wanted).await?;
+        let (stream, ()) = target.open(&return_request).await?;
         let began = Instant::now();
         let admission = Admission {
             request,
@@ -233,14 +236,14 @@ impl EngineHost {
             let compute = &self.host.views().compute;
             (compute.failbacks_from(site), compute.returned_from(site))
         };
-        let question = SiteRequest::Status {
+        let request = SiteRequest::Status {
             open,
             done: done.clone(),
         };
         let taken_over = async {
             self.target(site)
                 .await?
-                .ask::<Vec<ServerId>>(&question)
+                .ask::<Vec<ServerId>>(&request)
                 .await
         }
         .await;
@@ -250,7 +253,7 @@ impl EngineHost {
             let is_own =
                 |id: &ServerId| compute.server(*id).is_some() || compute.returns_as_itself(*id);
             let known_servers =
-                taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
+                taken_over.map(|servers| Vec::from_iter(servers.into_iter().filter(is_own)));
             let is_quiet = known_servers == Ok(Vec::new())
                 && done.is_empty()
                 && compute
@@ -291,15 +294,15 @@ impl EngineHost {
     /// Records which servers a user has switched off at a site, so that their failback does not
     /// start them.
     async fn follow_power_at_site(&self, site: &str) {
-        let has_any = {
+        let has_taken_over_any = {
             let compute = &self.host.views().compute;
             compute.servers().any(|server| {
                 compute
                     .taken_over_by(server.id)
-                    .is_some_and(|away| away.site == site)
+                    .is_some_and(|takeover| takeover.site == site)
             })
         };
-        let servers = if has_any {
+        let servers = if has_taken_over_any {
             self.notify_site(site, Vec::new()).await.unwrap_or_default()
         } else {
             Vec::new()

@@ -65,27 +65,30 @@ impl Wait {
         waited: Duration,
     ) -> Option<Result<(), String>> {
         let before = self.before;
-        let now = serving(reply == HealthCheckResult::Answered, summary);
+        let current = serving(reply == HealthCheckResult::Answered, summary);
         self.silent_at = self
             .silent_at
             .or((reply == HealthCheckResult::Silent).then_some(asked_at));
         let trunks = registered(summary, self.silent_at);
         let peers_limit = self.check_limit + PEERS_LIMIT;
-        let (missing, limit) = if before.answers && !now.answers {
+        let (reason, limit) = if before.answers && !current.answers {
             ("it fails its check".to_owned(), self.check_limit)
         } else if trunks < before.trunks {
             (
                 format!("{trunks} of its {} trunks have registered", before.trunks),
                 peers_limit,
             )
-        } else if now.fails && !before.fails {
+        } else if current.fails && !before.fails {
             (
                 "it fails the requests of its phones".to_owned(),
                 peers_limit,
             )
-        } else if now.phones.saturating_mul(2) < before.phones {
+        } else if current.phones.saturating_mul(2) < before.phones {
             (
-                format!("{} of its {} phones are back", now.phones, before.phones),
+                format!(
+                    "{} of its {} phones are back",
+                    current.phones, before.phones
+                ),
                 peers_limit,
             )
         } else {
@@ -94,7 +97,7 @@ impl Wait {
         self.failed_at = waited;
         (limit <= waited).then(|| {
             Err(format!(
-                "{} s after the command, {missing}",
+                "{} s after the command, {reason}",
                 waited.as_secs()
             ))
         })
@@ -129,7 +132,7 @@ mod tests {
     }
 
     /// Returns the second at which the verdict is reached, and what has not recovered.
-    fn verdict(seen: impl Fn(u64) -> (bool, Summary)) -> (u64, Option<String>) {
+    fn verdict(check_at: impl Fn(u64) -> (bool, Summary)) -> (u64, Option<String>) {
         let before = serving(true, &office(Timestamp::ZERO, 10));
         let run = CommandRun {
             exit_code: Some(0),
@@ -139,7 +142,7 @@ mod tests {
         };
         let mut wait = Wait::new(&run, Duration::from_secs(120));
         let poll = |second| {
-            let (answers, summary) = seen(second);
+            let (answers, summary) = check_at(second);
             let reply = if answers {
                 HealthCheckResult::Answered
             } else {
@@ -157,7 +160,7 @@ mod tests {
     #[test]
     fn a_server_must_serve_steadily_as_before() {
         let old = Timestamp::ZERO;
-        let lacks = |second, what| {
+        let failure = |second, what| {
             (
                 second,
                 Some(format!("{second} s after the command, {what}")),
@@ -173,19 +176,19 @@ mod tests {
         );
         assert_eq!(
             verdict(|_| (false, office(old, 10))),
-            lacks(60, "it fails its check")
+            failure(60, "it fails its check")
         );
         assert_eq!(
             verdict(|second| (second % 7 != 0, office(at(second), 10))),
-            lacks(63, "it fails its check")
+            failure(63, "it fails its check")
         );
         assert_eq!(
             verdict(|second| (second > 5, office(old, 10))),
-            lacks(120, "0 of its 1 trunks have registered")
+            failure(120, "0 of its 1 trunks have registered")
         );
         assert_eq!(
             verdict(|_| (true, office(old, 4))),
-            lacks(120, "4 of its 10 phones are back")
+            failure(120, "4 of its 10 phones are back")
         );
     }
 }

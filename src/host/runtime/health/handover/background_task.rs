@@ -102,7 +102,7 @@ impl HandoverTask {
     /// Runs one poll, and returns the time until the next.
     async fn poll(&mut self, now: Duration) -> Duration {
         let host = Arc::clone(&self.stores.host);
-        let this = self.stores.host.identity.host;
+        let local_host = self.stores.host.identity.host;
         let (arrived, mut phones, mut files, is_moving) = {
             let views = host.views();
             let mut phone_states = self.shared.phone_states();
@@ -114,24 +114,24 @@ impl HandoverTask {
                 .filter(|row| row.state == HostState::Active)
                 .map(|row| row.host);
             let others = active.filter(|host| {
-                *host != this && compute.host(*host).is_some() && !compute.is_away(*host)
+                *host != local_host && compute.host(*host).is_some() && !compute.is_away(*host)
             });
-            phone_states.poll(compute, this, now);
-            let arrived = copies.poll(compute, this);
+            phone_states.poll(compute, local_host, now);
+            let arrived = copies.poll(compute, local_host);
             let others = Vec::from_iter(others);
-            let files = copies.due(compute, this, &others, now);
+            let files = copies.due(compute, local_host, &others, now);
             let is_moving =
                 !arrived.is_empty() || compute.open_tasks().any(|task| task.changes_host());
             (
                 arrived,
-                phone_states.due(compute, this, &others, now),
+                phone_states.due(compute, local_host, &others, now),
                 files,
                 is_moving,
             )
         };
         let mut outcomes = Vec::new();
         if !arrived.is_empty() {
-            let note = |stores: &Stores, (server, former)| {
+            let record_arrival = |stores: &Stores, (server, former)| {
                 stores
                     .note_arrival(server, former)
                     .and(stores.cut_calls(server))
@@ -140,17 +140,17 @@ impl HandoverTask {
                 .with_stores(move |stores| {
                     arrived
                         .into_iter()
-                        .map(|entry| note(stores, entry))
+                        .map(|entry| record_arrival(stores, entry))
                         .collect()
                 })
                 .await;
         }
-        let asked = BTreeSet::from_iter(phones.keys().chain(files.keys()).copied());
+        let hosts_to_ask = BTreeSet::from_iter(phones.keys().chain(files.keys()).copied());
         let has_compared = files
             .values()
             .flatten()
             .any(|file_selection| file_selection.calls || file_selection.metrics);
-        let exchanges = asked.into_iter().map(|other| {
+        let exchanges = hosts_to_ask.into_iter().map(|other| {
             let phones = phones.remove(&other).unwrap_or_default();
             self.exchange(other, phones, files.remove(&other).unwrap_or_default(), now)
         });
@@ -173,7 +173,7 @@ impl HandoverTask {
     /// answer was stored.
     async fn exchange(
         &self,
-        other: HostId,
+        peer: HostId,
         phones: Vec<ServerId>,
         file_selections: Vec<FileSelection>,
         now: Duration,
@@ -181,15 +181,15 @@ impl HandoverTask {
         let (files, file_selections) = self
             .with_stores(move |stores| (stores.ask(&file_selections), file_selections))
             .await;
-        let (phone_states, response) = self.shared.handover(other, phones, files).await;
-        self.shared.phone_states().keep(other, phone_states, now);
+        let (phone_states, response) = self.shared.handover(peer, phones, files).await;
+        self.shared.phone_states().keep(peer, phone_states, now);
         self.with_stores(move |stores| {
-            let this = stores.host.identity.host;
+            let local_host = stores.host.identity.host;
             let mut outcomes = Vec::new();
             let mut has_more = false;
             let Some(response) = response else {
                 for file_selection in file_selections {
-                    lock(&stores.copies).note(this, file_selection, None, now);
+                    lock(&stores.copies).note(local_host, file_selection, None, now);
                 }
                 return (false, outcomes);
             };
@@ -204,8 +204,8 @@ impl HandoverTask {
                     .views()
                     .compute
                     .server(file_selection.server)
-                    .is_some_and(|server| server.place.host == this);
-                let stored = stores.take(other, response).and_then(|()| {
+                    .is_some_and(|server| server.place.host == local_host);
+                let stored = stores.take(peer, response).and_then(|()| {
                     if is_own {
                         stores.cut_calls(file_selection.server)
                     } else {
@@ -213,7 +213,7 @@ impl HandoverTask {
                     }
                 });
                 has_more |= lock(&stores.copies).note(
-                    this,
+                    local_host,
                     file_selection,
                     stored.is_ok().then_some(response),
                     now,
@@ -230,21 +230,22 @@ impl HandoverTask {
         let cluster = self.stores.host.cluster();
         let servers = {
             let compute = &host.views().compute;
-            let can_return = compute.kept_servers().map(|kept| &kept.server);
-            BTreeSet::from_iter(compute.servers().chain(can_return).map(|server| server.id))
+            let restorable = compute.kept_servers().map(|kept| &kept.server);
+            BTreeSet::from_iter(compute.servers().chain(restorable).map(|server| server.id))
         };
-        let known = std::mem::replace(&mut self.known, servers.clone());
-        let knows_all = self.next_tidying <= now
+        let previous_servers = std::mem::replace(&mut self.known, servers.clone());
+        let is_full_prune = self.next_tidying <= now
             && cluster.leader.is_some()
             && cluster.applied == cluster.commit;
-        if knows_all || !known.is_subset(&servers) {
-            self.next_tidying = if knows_all {
+        if is_full_prune || !previous_servers.is_subset(&servers) {
+            self.next_tidying = if is_full_prune {
                 now + TIDY_INTERVAL
             } else {
                 self.next_tidying
             };
-            let is_gone =
-                move |id: &ServerId| !servers.contains(id) && (knows_all || known.contains(id));
+            let is_gone = move |id: &ServerId| {
+                !servers.contains(id) && (is_full_prune || previous_servers.contains(id))
+            };
             self.with_stores(move |stores| {
                 let mut store = stores.metrics.store();
                 for id in store.servers().into_iter().filter(is_gone) {

@@ -14,28 +14,28 @@ const ASK_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
 const SHARING_COPY_HOLDERS: usize = 2;
 
 /// The other host that runs a server or ran it last, unless that host is away.
-pub(super) fn source(compute: &Compute, this: HostId, server: &Server) -> Option<HostId> {
-    let place = if server.place.host == this {
+pub(super) fn source(compute: &Compute, local_host: HostId, server: &Server) -> Option<HostId> {
+    let place = if server.place.host == local_host {
         server.former_place.as_ref()?
     } else {
         &server.place
     };
-    Some(place.host).filter(|host| *host != this && !compute.is_away(*host))
+    Some(place.host).filter(|host| *host != local_host && !compute.is_away(*host))
 }
 
 /// How often this host polls for another host's server; `None` if that server cannot come here.
-pub(super) fn interval(compute: &Compute, this: HostId, server: &Server) -> Option<Duration> {
+pub(super) fn interval(compute: &Compute, local_host: HostId, server: &Server) -> Option<Duration> {
     let mut moves = compute
         .open_tasks()
         .filter(|task| task.server() == Some(server.id) && task.changes_host());
-    if server.place.host == this {
+    if server.place.host == local_host {
         None
-    } else if moves.any(|task| task.work.target().is_some_and(|to| to.host == this)) {
+    } else if moves.any(|task| task.work.target().is_some_and(|to| to.host == local_host)) {
         Some(ASK_INTERVAL_DURING_MOVE)
     } else {
         compute
             .recoveries(server)
-            .any(|recovery| recovery.host == this)
+            .any(|recovery| recovery.host == local_host)
             .then_some(ASK_INTERVAL)
     }
 }

@@ -54,17 +54,17 @@ impl Stores {
     /// Whether a server belongs to the requester, and this host need not keep its history.
     fn is_needless(&self, server: ServerId, requester: HostId) -> bool {
         let compute = &self.host.views().compute;
-        let is_kept = |server| is_copy_holder(compute, self.host.identity.host, server);
+        let holds_copy = |server| is_copy_holder(compute, self.host.identity.host, server);
         compute
             .server(server)
-            .is_some_and(|server| server.place.host == requester && !is_kept(server))
+            .is_some_and(|server| server.place.host == requester && !holds_copy(server))
     }
 
     /// Builds the requests for as many of these selections as fit, in order.
     pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<FilesRequest> {
         let now = self.host.clocks.now().wall;
         let mut bytes = 0;
-        let ask = |file_selection: &FileSelection| FilesRequest {
+        let build_request = |file_selection: &FileSelection| FilesRequest {
             server: file_selection.server,
             calls: match self.settings(file_selection.server) {
                 Some(settings) if file_selection.calls => self
@@ -79,46 +79,51 @@ impl Stores {
                 .metrics
                 .then(|| self.metrics.store().read(file_selection.server).gaps(now)),
         };
-        let fits = |asked: &FilesRequest| {
-            bytes += serde_json::to_vec(asked).map_or(0, |json| json.len());
+        let fits = |request: &FilesRequest| {
+            bytes += serde_json::to_vec(request).map_or(0, |json| json.len());
             bytes <= MAX_ASKED_BYTES
         };
-        file_selections.iter().map(ask).take_while(fits).collect()
+        file_selections
+            .iter()
+            .map(build_request)
+            .take_while(fits)
+            .collect()
     }
 
     /// Responds to as many of these requests as fit, in order.
     pub(crate) fn respond(
         &self,
         requester: HostId,
-        questions: &[FilesRequest],
+        requests: &[FilesRequest],
     ) -> Vec<FilesResponse> {
-        let mut room = MAX_CALL_BYTES;
+        let mut bytes_left = MAX_CALL_BYTES;
         let mut histories = 0;
-        let mut all = Vec::new();
-        for asked in questions {
-            if room == 0 || histories >= MAX_HISTORIES {
+        let mut responses = Vec::new();
+        for request in requests {
+            if bytes_left == 0 || histories >= MAX_HISTORIES {
                 break;
             }
-            let mut response = self
-                .respond_with_calls(asked, &mut room)
-                .unwrap_or(FilesResponse {
-                    server: asked.server,
-                    ..FilesResponse::default()
-                });
-            if let Some(gaps) = &asked.metrics {
+            let mut response =
+                self.respond_with_calls(request, &mut bytes_left)
+                    .unwrap_or(FilesResponse {
+                        server: request.server,
+                        ..FilesResponse::default()
+                    });
+            if let Some(gaps) = &request.metrics {
                 let now = self.host.clocks.now().wall;
                 let mut store = self.metrics.store();
                 let has_changed;
-                (response.metrics, has_changed) = store.read(asked.server).history(gaps, now);
+                (response.metrics, has_changed) = store.read(request.server).history(gaps, now);
                 response.has_changes = response.has_changes || has_changed;
                 histories += usize::from(has_changed);
-                if !has_changed && self.is_needless(asked.server, requester) {
-                    let _goes_with_its_server_otherwise = store.remove(asked.server);
+                if !has_changed && self.is_needless(request.server, requester) {
+                    // If this fails, the history is removed together with its server.
+                    let _ = store.remove(request.server);
                 }
             }
-            all.push(response);
+            responses.push(response);
         }
-        all
+        responses
     }
 
     /// Builds the response with a server's calls; `None` if this host does not know the server yet,
@@ -126,11 +131,11 @@ impl Stores {
     fn respond_with_calls(
         &self,
         FilesRequest { server, calls, .. }: &FilesRequest,
-        room: &mut usize,
+        bytes_left: &mut usize,
     ) -> Option<FilesResponse> {
-        let this = self.host.identity.host;
+        let local_host = self.host.identity.host;
         let RecordingSettings { folder, .. } = self.settings(*server)?;
-        let is_own = self.host.views().compute.server(*server)?.place.host == this;
+        let is_own = self.host.views().compute.server(*server)?.place.host == local_host;
         let remembered = lock(&self.copies).copied(*server);
         let store = self.sensors.calls.store();
         let store = store.as_ref()?;
@@ -143,10 +148,12 @@ impl Stores {
         drop(recordings);
         let parts = calls
             .as_ref()
-            .map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room))
+            .map_or(Ok(Vec::new()), |requester_parts| {
+                store.parts(&folder, requester_parts, bytes_left)
+            })
             .ok()?;
         let up_to_now = Copied {
-            host: this,
+            host: local_host,
             until: micros(self.host.clocks.system()),
             open_since,
         };
@@ -154,7 +161,7 @@ impl Stores {
             server: *server,
             revision: store.revision(&folder),
             has_changes: !parts.is_empty(),
-            is_whole: *room != 0,
+            is_whole: *bytes_left != 0,
             parts: parts
                 .iter()
                 .map(|part| Part {
@@ -172,7 +179,7 @@ impl Stores {
 
     /// Stores another host's response.
     pub(super) fn take(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
-        let this = self.host.identity.host;
+        let local_host = self.host.identity.host;
         let now = self.host.clocks.now().wall;
         let Some(settings) = self.settings(response.server) else {
             return Ok(());
@@ -189,7 +196,7 @@ impl Stores {
             .server(response.server)
             .map(|server| server.place.host);
         let lost = Vec::from_iter(response.lacks.iter().filter(|missing_calls| {
-            missing_calls.host != this && self.is_lost(missing_calls.host)
+            missing_calls.host != local_host && self.is_lost(missing_calls.host)
         }));
         let mut store = self.sensors.calls.store();
         if !settings.keeps_calls() || settings.folder.customer != response.customer {
@@ -208,26 +215,26 @@ impl Stores {
             &settings.folder,
             &Vec::from_iter(response.parts.iter().map_while(decoded)),
         )?;
-        store.change_gaps(&settings.folder, |lacks| {
+        store.change_gaps(&settings.folder, |gaps| {
             if owner == Some(from) {
-                lacks.clone_from(&response.lacks);
-            } else if owner == Some(this) && response.is_whole {
-                lacks.retain(|missing_calls| {
+                gaps.clone_from(&response.lacks);
+            } else if owner == Some(local_host) && response.is_whole {
+                gaps.retain(|missing_calls| {
                     missing_calls.host != from || !response.has_stopped_recording
                 });
                 for missing_calls in lost {
-                    let is_known = lacks.iter().any(|lack| {
-                        (lack.host, lack.until) == (missing_calls.host, missing_calls.until)
+                    let is_known = gaps.iter().any(|gap| {
+                        (gap.host, gap.until) == (missing_calls.host, missing_calls.until)
                     });
                     if !is_known {
-                        lacks.push(MissingCalls {
+                        gaps.push(MissingCalls {
                             open_since: 0,
                             ..*missing_calls
                         });
                     }
                 }
                 if let Some(copied) = response.copied
-                    && let Some(missing_calls) = lacks
+                    && let Some(missing_calls) = gaps
                         .iter_mut()
                         .rfind(|missing_calls| missing_calls.host == copied.host)
                     && (missing_calls.since + 1..missing_calls.until).contains(&copied.until)
@@ -258,7 +265,7 @@ impl Stores {
             self.sensors.calls.store().as_mut(),
         ) {
             (Some(settings), Some(store)) => {
-                store.change_gaps(&settings.folder, |lacks| lacks.push(missing_calls))
+                store.change_gaps(&settings.folder, |gaps| gaps.push(missing_calls))
             }
             _ => Ok(()),
         }

@@ -59,18 +59,22 @@ impl Copies {
     }
 
     /// Returns the servers that have arrived at this host, each with its former host.
-    pub(super) fn poll(&mut self, compute: &Compute, this: HostId) -> Vec<(ServerId, HostId)> {
+    pub(super) fn poll(
+        &mut self,
+        compute: &Compute,
+        local_host: HostId,
+    ) -> Vec<(ServerId, HostId)> {
         self.servers.retain(|id, _| compute.server(*id).is_some());
         self.copied.retain(|id, _| compute.server(*id).is_some());
         let mut arrived = Vec::new();
         for server in compute.servers() {
-            let known = self
+            let entry = self
                 .servers
                 .entry(server.id)
                 .or_insert_with(|| (server.place.host, BTreeMap::new()));
-            if known.0 != server.place.host {
-                let (former, _) = std::mem::replace(known, (server.place.host, BTreeMap::new()));
-                if server.place.host == this {
+            if entry.0 != server.place.host {
+                let (former, _) = std::mem::replace(entry, (server.place.host, BTreeMap::new()));
+                if server.place.host == local_host {
                     arrived.push((server.id, former));
                 }
             }
@@ -82,39 +86,42 @@ impl Copies {
     pub(super) fn due(
         &self,
         compute: &Compute,
-        this: HostId,
+        local_host: HostId,
         others: &[HostId],
         now: Duration,
     ) -> BTreeMap<HostId, Vec<FileSelection>> {
         let mut due = Vec::new();
-        let new = SyncState::default();
+        let initial_state = SyncState::default();
         for server in compute.servers() {
-            let is_own = server.place.host == this;
-            let is_asked = |host: &&HostId| {
+            let is_own = server.place.host == local_host;
+            let should_ask = |host: &&HostId| {
                 if is_own {
                     server.former_place.is_some()
                 } else {
-                    **host == server.place.host && is_copy_holder(compute, this, server)
+                    **host == server.place.host && is_copy_holder(compute, local_host, server)
                 }
             };
-            for host in others.iter().filter(is_asked) {
-                let link = self
+            for host in others.iter().filter(should_ask) {
+                let sync_state = self
                     .servers
                     .get(&server.id)
-                    .and_then(|(_, links)| links.get(host))
-                    .unwrap_or(&new);
-                let is_over =
+                    .and_then(|(_, sync_states)| sync_states.get(host))
+                    .unwrap_or(&initial_state);
+                let has_elapsed =
                     |last: Option<Duration>, pause| last.is_none_or(|at| at + pause <= now);
                 let file_selection = FileSelection {
                     host: *host,
                     server: server.id,
-                    calls: is_own || link.revision.is_none(),
-                    metrics: is_own || is_over(link.metrics_at, METRICS_INTERVAL),
+                    calls: is_own || sync_state.revision.is_none(),
+                    metrics: is_own || has_elapsed(sync_state.metrics_at, METRICS_INTERVAL),
                 };
-                let is_due = link.has_more
-                    || is_over(link.asked_at, pause(compute, this, server, link.tries));
-                if is_due && !link.is_settled {
-                    due.push((link.asked_at, file_selection));
+                let is_due = sync_state.has_more
+                    || has_elapsed(
+                        sync_state.asked_at,
+                        pause(compute, local_host, server, sync_state.tries),
+                    );
+                if is_due && !sync_state.is_settled {
+                    due.push((sync_state.asked_at, file_selection));
                 }
             }
         }
@@ -137,39 +144,40 @@ impl Copies {
     /// response, or that it could not be stored. Returns whether that host has more data right now.
     pub(super) fn note(
         &mut self,
-        this: HostId,
+        local_host: HostId,
         file_selection: FileSelection,
         response: Option<&FilesResponse>,
         now: Duration,
     ) -> bool {
-        let Some((owner, links)) = self.servers.get_mut(&file_selection.server) else {
+        let Some((owner, sync_states)) = self.servers.get_mut(&file_selection.server) else {
             return false;
         };
         let from = file_selection.host;
-        let link = links.entry(file_selection.host).or_default();
-        link.asked_at = Some(now);
-        link.tries = link.tries.saturating_add(1);
-        link.has_more = false;
+        let sync_state = sync_states.entry(file_selection.host).or_default();
+        sync_state.asked_at = Some(now);
+        sync_state.tries = sync_state.tries.saturating_add(1);
+        sync_state.has_more = false;
         let Some(response) = response else {
             return false;
         };
         let is_current = if file_selection.calls {
             response.is_whole
         } else {
-            link.revision == Some(response.revision)
+            sync_state.revision == Some(response.revision)
         };
         // Calls that have just changed are likely to have changed again by the next request.
-        link.revision = (is_current && !response.has_changes).then_some(response.revision);
-        link.metrics_at = if file_selection.metrics {
+        sync_state.revision = (is_current && !response.has_changes).then_some(response.revision);
+        sync_state.metrics_at = if file_selection.metrics {
             Some(now)
         } else {
-            link.metrics_at
+            sync_state.metrics_at
         };
-        if *owner == this {
-            link.is_settled = is_current && response.has_stopped_recording && !response.has_changes;
-            link.has_more = response.has_changes && response.has_stopped_recording;
+        if *owner == local_host {
+            sync_state.is_settled =
+                is_current && response.has_stopped_recording && !response.has_changes;
+            sync_state.has_more = response.has_changes && response.has_stopped_recording;
         } else {
-            link.has_more = !is_current && (response.has_changes || !file_selection.calls);
+            sync_state.has_more = !is_current && (response.has_changes || !file_selection.calls);
             self.copied.extend(
                 response
                     .copied
@@ -177,13 +185,13 @@ impl Copies {
                     .map(|copied| (file_selection.server, copied)),
             );
         }
-        link.has_more
+        sync_state.has_more
     }
 }
 
 /// The time from one request about a server to the next.
-fn pause(compute: &Compute, this: HostId, server: &Server, tries: u32) -> Duration {
-    match interval(compute, this, server) {
+fn pause(compute: &Compute, local_host: HostId, server: &Server, tries: u32) -> Duration {
+    match interval(compute, local_host, server) {
         Some(interval) if server.is_on => interval,
         Some(_) => STOPPED_INTERVAL,
         None => (RETRIES[0] * 2_u32.pow(tries.clamp(1, 10) - 1)).min(RETRIES[1]),

@@ -44,7 +44,7 @@ pub(crate) fn export(
     sensors: &SensorState,
     servers: &[ServerId],
 ) -> Vec<Exported> {
-    let mut room = MAX_ANSWER_BYTES;
+    let mut bytes_left = MAX_ANSWER_BYTES;
     let mut answer = Vec::new();
     for id in servers {
         let (addresses, left) = {
@@ -64,10 +64,10 @@ pub(crate) fn export(
         let bytes = left
             .or_else(|| sensors.export(&addresses))
             .filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
-        let Some(left) = room.checked_sub(bytes.as_ref().map_or(0, Vec::len)) else {
+        let Some(left) = bytes_left.checked_sub(bytes.as_ref().map_or(0, Vec::len)) else {
             break;
         };
-        room = left;
+        bytes_left = left;
         answer.push((*id, BASE64.encode(&bytes.unwrap_or_default())));
     }
     answer
@@ -97,19 +97,23 @@ pub(crate) struct PhoneStateCache {
 
 impl PhoneStateCache {
     /// Records the servers that have arrived, and forgets those that cannot arrive any more.
-    pub(super) fn poll(&mut self, compute: &Compute, this: HostId, now: Duration) {
-        let here = || compute.servers().filter(|server| server.place.host == this);
+    pub(super) fn poll(&mut self, compute: &Compute, local_host: HostId, now: Duration) {
+        let local_servers = || {
+            compute
+                .servers()
+                .filter(|server| server.place.host == local_host)
+        };
         let is_new = |server: &&Server| {
             self.local_servers
                 .as_ref()
                 .is_some_and(|servers| !servers.contains(&server.id))
         };
-        for server in Vec::from_iter(here().filter(is_new)) {
+        for server in Vec::from_iter(local_servers().filter(is_new)) {
             let arrived_at = Some(now);
             if server.former_place.is_some() {
                 self.kept.entry(server.id).or_default().arrived_at = arrived_at;
             } else if server.is_restored() || self.kept.contains_key(&server.id) {
-                let kept = match self.left_to(compute, server) {
+                let state = match self.left_to(compute, server) {
                     Some(bytes) => CachedState {
                         asked_at: arrived_at,
                         bytes,
@@ -120,61 +124,66 @@ impl PhoneStateCache {
                         ..CachedState::default()
                     },
                 };
-                self.kept
-                    .insert(server.id, CachedState { arrived_at, ..kept });
+                self.kept.insert(
+                    server.id,
+                    CachedState {
+                        arrived_at,
+                        ..state
+                    },
+                );
             }
         }
-        self.local_servers = Some(here().map(|server| server.id).collect());
-        self.kept.retain(|id, kept| {
+        self.local_servers = Some(local_servers().map(|server| server.id).collect());
+        self.kept.retain(|id, state| {
             let Some(server) = compute.server(*id) else {
-                kept.arrived_at = None;
-                return !kept.bytes.is_empty()
-                    && now < *kept.removed_at.get_or_insert(now) + REMOVED_LASTS;
+                state.arrived_at = None;
+                return !state.bytes.is_empty()
+                    && now < *state.removed_at.get_or_insert(now) + REMOVED_LASTS;
             };
-            kept.removed_at = None;
-            kept.addresses = addresses_of(server);
-            if server.place.host != this {
-                kept.arrived_at = None;
-                kept.tried = None;
+            state.removed_at = None;
+            state.addresses = addresses_of(server);
+            if server.place.host != local_host {
+                state.arrived_at = None;
+                state.tried = None;
             }
-            kept.arrived_at.is_some() || interval(compute, this, server).is_some()
+            state.arrived_at.is_some() || interval(compute, local_host, server).is_some()
         });
     }
 
     /// Returns the newest phone state of a removed server that had one of this server's addresses.
     fn left_to(&self, compute: &Compute, server: &Server) -> Option<Vec<u8>> {
         let addresses = addresses_of(server);
-        let is_left = |(id, kept): &(&ServerId, &CachedState)| {
-            !kept.bytes.is_empty()
-                && kept
+        let is_inheritable = |(id, state): &(&ServerId, &CachedState)| {
+            !state.bytes.is_empty()
+                && state
                     .addresses
                     .iter()
                     .any(|address| addresses.contains(address))
-                && (kept.removed_at.is_some() || compute.server(**id).is_none())
+                && (state.removed_at.is_some() || compute.server(**id).is_none())
         };
         self.kept
             .iter()
-            .filter(is_left)
-            .max_by_key(|(_, kept)| kept.asked_at)
-            .map(|(_, kept)| kept.bytes.clone())
+            .filter(is_inheritable)
+            .max_by_key(|(_, state)| state.asked_at)
+            .map(|(_, state)| state.bytes.clone())
     }
 
     /// Removes and returns the states of the servers that have arrived at this host.
     pub(crate) fn take_arrived(
         &mut self,
         compute: &Compute,
-        this: HostId,
+        local_host: HostId,
         now: Duration,
     ) -> Vec<(ServerId, Vec<u8>)> {
-        self.poll(compute, this, now);
-        let is_complete = |id: &ServerId, kept: &mut CachedState| {
-            kept.arrived_at.is_some_and(|at| {
-                Some(at) <= kept.asked_at || at + timeout(compute, this, *id) <= now
+        self.poll(compute, local_host, now);
+        let is_complete = |id: &ServerId, state: &mut CachedState| {
+            state.arrived_at.is_some_and(|at| {
+                Some(at) <= state.asked_at || at + timeout(compute, local_host, *id) <= now
             })
         };
         self.kept
             .extract_if(.., is_complete)
-            .map(|(id, kept)| (id, kept.bytes))
+            .map(|(id, state)| (id, state.bytes))
             .collect()
     }
 
@@ -182,7 +191,7 @@ impl PhoneStateCache {
     pub(crate) fn awaits(&self, id: ServerId) -> bool {
         self.kept
             .get(&id)
-            .is_some_and(|kept| kept.arrived_at.is_some())
+            .is_some_and(|state| state.arrived_at.is_some())
     }
 
     /// Returns the servers whose state must be requested now, grouped by the host to ask, with the
@@ -190,33 +199,33 @@ impl PhoneStateCache {
     pub(super) fn due(
         &mut self,
         compute: &Compute,
-        this: HostId,
+        local_host: HostId,
         others: &[HostId],
         now: Duration,
     ) -> BTreeMap<HostId, Vec<ServerId>> {
         let mut by_host = BTreeMap::<_, Vec<_>>::new();
-        for (id, kept) in &mut self.kept {
-            let Some(tried) = &kept.tried else { continue };
+        for (id, state) in &mut self.kept {
+            let Some(tried) = &state.tried else { continue };
             let mut untried = others
                 .iter()
                 .filter(|host| !tried.contains(host))
                 .peekable();
-            kept.asked_at = untried.peek().is_none().then_some(now);
+            state.asked_at = untried.peek().is_none().then_some(now);
             for host in untried {
                 by_host.entry(*host).or_default().push(*id);
             }
         }
-        let asked_at = |server: &Server| self.kept.get(&server.id).and_then(|kept| kept.asked_at);
+        let asked_at = |server: &Server| self.kept.get(&server.id).and_then(|state| state.asked_at);
         let is_due = |server: &&Server| {
             let is_old = |pause| asked_at(server).is_none_or(|at| at + pause <= now);
             self.awaits(server.id)
-                || (server.is_on && interval(compute, this, server).is_some_and(is_old))
+                || (server.is_on && interval(compute, local_host, server).is_some_and(is_old))
         };
         let mut due = Vec::from_iter(compute.servers().filter(is_due));
         due.sort_by_key(|server| (!self.awaits(server.id), asked_at(server)));
         for (host, server) in due
             .into_iter()
-            .filter_map(|server| Some((source(compute, this, server)?, server)))
+            .filter_map(|server| Some((source(compute, local_host, server)?, server)))
         {
             by_host.entry(host).or_default().push(server.id);
         }
@@ -226,36 +235,36 @@ impl PhoneStateCache {
     /// Stores the answer to a request that was sent at `asked_at`. An empty answer replaces
     /// nothing, since its host may just have restarted.
     pub(super) fn keep(&mut self, from: HostId, answer: Vec<Exported>, asked_at: Duration) {
-        let mut held: usize = self.kept.values().map(|kept| kept.bytes.len()).sum();
+        let mut total_bytes: usize = self.kept.values().map(|state| state.bytes.len()).sum();
         for (id, text) in answer {
-            let kept = self.kept.entry(id).or_default();
+            let state = self.kept.entry(id).or_default();
             let bytes = BASE64.decode(text.as_bytes()).unwrap_or_default();
             if bytes.is_empty()
-                && let Some(tried) = kept.tried.as_mut()
+                && let Some(tried) = state.tried.as_mut()
             {
                 tried.insert(from);
                 continue;
             }
             // For a restored server, any answer counts as the final one, even if it was requested
             // just before the arrival.
-            let complete_at = kept.tried.take().and(kept.arrived_at);
-            kept.asked_at = kept.asked_at.max(complete_at).max(Some(asked_at));
-            let after = held - kept.bytes.len() + bytes.len();
-            if !bytes.is_empty() && after <= MAX_KEPT_BYTES {
-                held = after;
-                kept.bytes = bytes;
+            let complete_at = state.tried.take().and(state.arrived_at);
+            state.asked_at = state.asked_at.max(complete_at).max(Some(asked_at));
+            let new_total = total_bytes - state.bytes.len() + bytes.len();
+            if !bytes.is_empty() && new_total <= MAX_KEPT_BYTES {
+                total_bytes = new_total;
+                state.bytes = bytes;
             }
         }
     }
 }
 
 /// How long a server that has arrived waits for the last answer.
-fn timeout(compute: &Compute, this: HostId, id: ServerId) -> Duration {
+fn timeout(compute: &Compute, local_host: HostId, id: ServerId) -> Duration {
     let arrival = compute.last_move_of(id);
     let Some(server) = compute.server(id) else {
         return Duration::ZERO;
     };
-    match source(compute, this, server) {
+    match source(compute, local_host, server) {
         None if server.former_place.is_none() => ANSWER_OF_A_BUSY_HOST_TAKES,
         None => Duration::ZERO,
         Some(_) if arrival.is_some_and(|task| task.has_switched()) => ANSWER_OF_A_BUSY_HOST_TAKES,

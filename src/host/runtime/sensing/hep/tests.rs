@@ -52,10 +52,13 @@ fn keyed() -> HepConfig {
 #[test]
 fn a_report_needs_the_key_if_there_is_one() {
     let key = keyed().key;
-    let taken = |key_sent, key: Option<&SharedKey>| {
+    let admitted_length = |key_sent, key: Option<&SharedKey>| {
         admit(&encode(&report(key_sent)).unwrap(), sender(), key).map(|report| report.payload.len())
     };
-    assert_eq!(taken(b"a-long-secret", key.as_ref()), Ok(REGISTER.len()));
+    assert_eq!(
+        admitted_length(b"a-long-secret", key.as_ref()),
+        Ok(REGISTER.len())
+    );
     for wrong in [
         &b""[..],
         b"a-long-secreT",
@@ -63,10 +66,10 @@ fn a_report_needs_the_key_if_there_is_one() {
         b"a-long",
     ] {
         assert_eq!(
-            taken(wrong, key.as_ref()),
+            admitted_length(wrong, key.as_ref()),
             Err(Refused::Key { sender: sender() })
         );
-        assert_eq!(taken(wrong, None), Ok(REGISTER.len()));
+        assert_eq!(admitted_length(wrong, None), Ok(REGISTER.len()));
     }
     let unreadable = admit(b"HEP2", sender(), None).unwrap_err();
     assert_eq!(
@@ -91,14 +94,17 @@ fn datagrams_come_over_the_socket() {
     socket
         .send_to(&encode(&report(b"a-long-secret")).unwrap(), address)
         .unwrap();
-    let mut taken = Vec::new();
-    while taken.len() < 2 {
+    let mut received = Vec::new();
+    while received.len() < 2 {
         if let Some(next) = listener.next().unwrap() {
-            taken.push(next.admit().map(|report| report.payload.to_vec()));
+            received.push(next.admit().map(|report| report.payload.to_vec()));
         }
     }
     let sender = socket.local_addr().unwrap();
-    assert_eq!(taken, [Err(Refused::Key { sender }), Ok(REGISTER.to_vec())]);
+    assert_eq!(
+        received,
+        [Err(Refused::Key { sender }), Ok(REGISTER.to_vec())]
+    );
     assert!(listener.next().unwrap().is_none());
 }
 

@@ -176,7 +176,7 @@ impl Drop for Scratch {
 
 /// A log of blocked addresses in which `other` may replace entries, and the result of folding the
 /// unchanged log on one thread.
-fn log(name: &str, other: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) {
+fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) {
     let data = std::env::temp_dir().join(format!("palisade-fold-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&data); // It is mostly not there.
     let mut wal = begin(&data);
@@ -185,7 +185,7 @@ fn log(name: &str, other: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) 
     for index in 1..=ENTRIES {
         let envelope = block(index, &folded);
         folded.fold(LogIndex::new(index), &envelope);
-        let bytes = other(index).unwrap_or_else(|| envelope.encode().expect("an envelope"));
+        let bytes = replacement(index).unwrap_or_else(|| envelope.encode().expect("an envelope"));
         let index = LogIndex::new(index);
         let term = Term::new(1);
         entries.push(LogEntry {

@@ -96,9 +96,9 @@ impl Certificates {
         });
     }
 
-    fn forget_placed(&mut self, is_over: impl Fn(&CertificateNoted) -> bool) {
+    fn forget_placed(&mut self, should_forget: impl Fn(&CertificateNoted) -> bool) {
         self.placed.retain(|_, of_server| {
-            of_server.retain(|placed| !is_over(&placed.noted));
+            of_server.retain(|placed| !should_forget(&placed.noted));
             !of_server.is_empty()
         });
     }
@@ -175,16 +175,16 @@ impl Compute {
         has_new_owner: bool,
         now: Timestamp,
     ) -> Option<Event> {
-        let present = self
+        let current_certificate = self
             .certificate_of(subject.id)
             .and_then(|certificate| certificate.record.issued.as_ref());
-        let former = self
+        let former_expiries = self
             .certificates
             .placed_in(subject.id)
             .iter()
             .map(|placed| placed.noted.expires_at);
-        let has_valid = former
-            .chain(present.map(|issued| issued.expires_at))
+        let has_valid = former_expiries
+            .chain(current_certificate.map(|issued| issued.expires_at))
             .any(|end| now < end);
         (has_valid && self.has(Feature::Revocation)).then(|| {
             KeysExposed {
