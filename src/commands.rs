@@ -260,7 +260,7 @@ fn import_to_allow(import: clap::Command) -> clap::Command {
 /// Runs the command line of this process.
 pub(crate) fn run() -> ExitCode {
     palisade::panics::abort_on_panic();
-    let result = work().unwrap_or_else(|| dispatch(parse()?));
+    let result = run_if_worker().unwrap_or_else(|| dispatch(parse()?));
     output::end(result.is_ok());
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -273,7 +273,7 @@ pub(crate) fn run() -> ExitCode {
 
 /// Runs a host's worker, if this process is one. A worker is not a user's command, and skips
 /// building the clap tree to save memory.
-fn work() -> Option<Result<(), Failure>> {
+fn run_if_worker() -> Option<Result<(), Failure>> {
     let mut arguments = std::env::args_os()
         .skip(1)
         .map(|argument| argument.to_string_lossy().into_owned());

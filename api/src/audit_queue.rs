@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
 
 /// The maximum number of queued notes.
-const MOST_WAITING: usize = 4_096;
+const MAX_QUEUED_NOTES: usize = 4_096;
 /// How often the overflow count and the uses of tokens are submitted to the log.
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -29,7 +29,7 @@ pub(crate) struct AuditQueue {
 
 impl AuditQueue {
     pub(crate) fn push(&mut self, note: RequestNoted, now: Instant) {
-        if self.waiting.len() < MOST_WAITING
+        if self.waiting.len() < MAX_QUEUED_NOTES
             && (note.code.is_empty() || self.try_acquire(&note, now))
         {
             return self.waiting.push_back(note);

@@ -190,8 +190,8 @@ impl ApiError {
             unprobed,
             ..
         } = refusal;
-        let field = field.as_deref().map(in_api_words);
-        let mut detail = refusal.text().map_text(in_api_words);
+        let field = field.as_deref().map(with_api_field_names);
+        let mut detail = refusal.text().map_text(with_api_field_names);
         // The command completes the last clause of the rule's text, so the two are the remedy.
         if code == "allowlisted"
             && let Some((fault, last)) = detail.as_str().rsplit_once("; ")
@@ -414,7 +414,7 @@ fn without_name(problem: &Problem) -> Option<&str> {
 }
 
 /// The rules' `source` is an `address` in this API, also within the items of a batch.
-fn in_api_words(text: &str) -> String {
+fn with_api_field_names(text: &str) -> String {
     match text.split_once("source") {
         Some((field_prefix, rest)) if field_prefix.is_empty() || field_prefix.ends_with("].") => {
             format!("{field_prefix}address{rest}")

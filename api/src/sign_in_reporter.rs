@@ -12,7 +12,7 @@ use crate::ports::SubmitError;
 use crate::sign_ins::Report;
 
 /// The maximum number of reports that are submitted in one run.
-const MOST_AT_ONCE: usize = 64;
+const MAX_REPORTS_PER_RUN: usize = 64;
 
 /// The handle for a background task of the host.
 #[derive(Clone)]
@@ -29,7 +29,7 @@ impl SignInReporter {
             let views = app.ports.reads.views();
             app.auth.close(|id| views.sessions.has_ended(id));
         }
-        for _ in 0..MOST_AT_ONCE {
+        for _ in 0..MAX_REPORTS_PER_RUN {
             let Some(Report { number, by, body }) = self.next(host) else {
                 break;
             };

@@ -13,13 +13,13 @@ use tokio::time::Instant;
 
 /// The maximum number of queued reports. A further one replaces the oldest, which the host's own
 /// log still has.
-const MOST_WAITING: usize = 4 * MAX_SESSIONS;
+const MAX_QUEUED_REPORTS: usize = 4 * MAX_SESSIONS;
 /// The number of failures that are reported without delay, so that a user's typing errors appear
 /// one by one.
 const PROMPT_FAILURES: u32 = 10;
 /// Beyond [`PROMPT_FAILURES`], failures are summed up for this long, so that a guesser adds at most
 /// 288 entries a day.
-const FAILURES_EVERY: Duration = Duration::from_secs(300);
+const FAILURE_REPORT_INTERVAL: Duration = Duration::from_secs(300);
 
 /// A command for the log.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ pub(crate) struct SignInQueue {
 
 impl SignInQueue {
     pub(crate) fn push(&mut self, by: Caller, body: CommandBody) {
-        if self.waiting.len() >= MOST_WAITING {
+        if self.waiting.len() >= MAX_QUEUED_REPORTS {
             self.waiting.pop_front();
         }
         self.numbered += 1;
@@ -78,9 +78,9 @@ impl SignInQueue {
 
     /// The next report. Failures come only when no other waits, so they displace none.
     pub(crate) fn next(&mut self, now: Instant) -> Option<Report> {
-        let refilled_at = self.refilled_at.map_or(now, |at| at.max(now)) + FAILURES_EVERY;
+        let refilled_at = self.refilled_at.map_or(now, |at| at.max(now)) + FAILURE_REPORT_INTERVAL;
         let is_due =
-            self.waiting.is_empty() && refilled_at <= now + FAILURES_EVERY * PROMPT_FAILURES;
+            self.waiting.is_empty() && refilled_at <= now + FAILURE_REPORT_INTERVAL * PROMPT_FAILURES;
         if let Some(failed) = self.failures.take_if(|_| is_due) {
             self.refilled_at = Some(refilled_at);
             self.push(Caller::SYSTEM, CommandBody::RecordFailedSignIns(failed));

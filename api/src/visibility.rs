@@ -15,7 +15,7 @@ use projections::subjects::named_customers;
 
 /// The kinds of events that a customer may see about itself. A new kind is hidden until it is
 /// listed here.
-const FOR_CUSTOMERS: [Kind; 28] = [
+const KINDS_VISIBLE_TO_CUSTOMERS: [Kind; 28] = [
     Kind::ServerAdded,
     Kind::ServerChanged,
     Kind::ServerPowerSet,
@@ -173,7 +173,7 @@ impl Viewer<'_> {
             }
         }
         let mut customers = named_customers(event).peekable();
-        FOR_CUSTOMERS.contains(&event.kind())
+        KINDS_VISIBLE_TO_CUSTOMERS.contains(&event.kind())
             && self.rights.has(Privilege::ServerRead)
             && customers.peek().is_some()
             && customers.all(is_own)

@@ -15,9 +15,9 @@ use crate::ports::{NoRandomness, Ports, Random, SubmitError};
 
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// The maximum length of a key: enough for a UUID and a prefix.
-const LONGEST_KEY: usize = 128;
+const MAX_KEY_LENGTH: usize = 128;
 /// A host remembers at least this many idempotency keys, and at most twice as many: about 2 MiB.
-const REMEMBERED: usize = 8_192;
+const REMEMBERED_KEYS: usize = 8_192;
 
 /// Keys for requests without one. They must be unique, not secret: a random text for each run of
 /// the process and a counter, so that a write needs no system call for randomness.
@@ -84,7 +84,7 @@ impl Claim {
     fn take(&self) -> Result<bool, ApiError> {
         let mut used = lock(&self.used);
         let is_free = self.is_free(&used)?;
-        if used.newer.len() >= REMEMBERED {
+        if used.newer.len() >= REMEMBERED_KEYS {
             used.older = std::mem::take(&mut used.newer);
         }
         used.newer.insert(self.key, self.request);
@@ -235,14 +235,14 @@ fn read_key(value: &HeaderValue) -> Result<String, ApiError> {
         }
         None => text.to_owned(),
     };
-    let reason = || format!("send 1 to {LONGEST_KEY} visible ASCII characters");
+    let reason = || format!("send 1 to {MAX_KEY_LENGTH} visible ASCII characters");
     Some(key)
         .filter(|key| is_key(key))
         .ok_or_else(|| ApiError::invalid_parameter(IDEMPOTENCY_KEY, reason()))
 }
 
 fn is_key(key: &str) -> bool {
-    (1..=LONGEST_KEY).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic())
+    (1..=MAX_KEY_LENGTH).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 #[cfg(test)]
@@ -264,9 +264,9 @@ mod tests {
             request: [0; 32],
             used: used.clone(),
         };
-        assert!((0..=2 * REMEMBERED).all(|number| claim(number).take().unwrap()));
+        assert!((0..=2 * REMEMBERED_KEYS).all(|number| claim(number).take().unwrap()));
         assert_eq!(
-            [0, REMEMBERED].map(|number| claim(number).is_free(&lock(&used)).unwrap()),
+            [0, REMEMBERED_KEYS].map(|number| claim(number).is_free(&lock(&used)).unwrap()),
             [true, false]
         );
     }

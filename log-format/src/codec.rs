@@ -15,7 +15,7 @@ pub const MAX_PAYLOAD: usize = 65_536;
 
 /// The decoder's limit. It counts a number at its full width, up to 16 bytes, where the encoder
 /// wrote one byte. With this limit it reads whatever fits into a payload.
-const DECODER_ROOM: usize = 16 * MAX_PAYLOAD;
+const DECODER_LIMIT: usize = 16 * MAX_PAYLOAD;
 
 /// Maximum bytes of one projection's state: several times the largest state at its own bounds.
 pub const MAX_STATE: usize = 1 << 30;
@@ -139,9 +139,9 @@ pub enum CodecError {
 const fn configuration() -> bincode::config::Configuration<
     bincode::config::LittleEndian,
     bincode::config::Varint,
-    bincode::config::Limit<DECODER_ROOM>,
+    bincode::config::Limit<DECODER_LIMIT>,
 > {
-    bincode::config::standard().with_limit::<DECODER_ROOM>()
+    bincode::config::standard().with_limit::<DECODER_LIMIT>()
 }
 
 /// The schema number of an erased payload, which has nothing to decode.

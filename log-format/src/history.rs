@@ -57,7 +57,7 @@ impl<D: Disk> History<D> {
     /// The seals of the chapters on this host.
     pub fn seals(&self) -> Result<Vec<Seal>, ChapterError> {
         let mut chapters = self.lock();
-        chapters.look_for_more(&*self.disk, &self.data)?;
+        chapters.load_new_seals(&*self.disk, &self.data)?;
         Ok(chapters.seals.clone())
     }
 
@@ -74,12 +74,12 @@ impl<D: Disk> History<D> {
             source: Box::new(source),
         };
         chapters
-            .look_for_more(&*self.disk, &self.data)
+            .load_new_seals(&*self.disk, &self.data)
             .map_err(chapter_error)?;
         // Sealed entries are what the cluster agreed on. The write-ahead log agrees only if it
         // still holds the chapter's end: before it restarts after a snapshot, its entries may have
         // been replaced.
-        let Some(seal) = chapters.holding(from).cloned() else {
+        let Some(seal) = chapters.seal_containing(from).cloned() else {
             drop(chapters);
             return self.wal.entries(from, until, max_bytes);
         };
@@ -101,7 +101,7 @@ impl<D: Disk> History<D> {
         }
         drop(chapters);
         match read {
-            Ok(entries) => Ok(self.unerased(&seal, &entries).unwrap_or(entries)),
+            Ok(entries) => Ok(self.reread_erased_from_wal(&seal, &entries).unwrap_or(entries)),
             // The write-ahead log may get the entries of a chapter whose files have yet to be
             // fetched.
             Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => self
@@ -113,7 +113,7 @@ impl<D: Disk> History<D> {
 
     /// Reads the leading ones of these entries again from the write-ahead log, since a chapter from
     /// another host may lack events that this host has yet to apply.
-    fn unerased(&self, seal: &Seal, entries: &[LogEntry]) -> Option<Vec<LogEntry>> {
+    fn reread_erased_from_wal(&self, seal: &Seal, entries: &[LogEntry]) -> Option<Vec<LogEntry>> {
         let base = self.wal.base().index;
         let is_in_wal = |entry: &&LogEntry| {
             base < entry.index && self.wal.term(entry.index) == Some(entry.term)
@@ -149,14 +149,14 @@ impl<D: Disk> History<D> {
 }
 
 impl<D: Disk> Chapters<D> {
-    fn look_for_more(&mut self, disk: &D, data: &Path) -> Result<(), ChapterError> {
+    fn load_new_seals(&mut self, disk: &D, data: &Path) -> Result<(), ChapterError> {
         while let Some(seal) = chapter::next_seal(disk, data, self.seals.last())? {
             self.seals.push(seal);
         }
         Ok(())
     }
 
-    fn holding(&self, index: LogIndex) -> Option<&Seal> {
+    fn seal_containing(&self, index: LogIndex) -> Option<&Seal> {
         let position = self.seals.partition_point(|seal| seal.last.index < index);
         self.seals
             .get(position)

@@ -419,7 +419,7 @@ impl<F: DiskFile> FileScan<F> {
                     && batch_header.is_some_and(|header| header.number == self.due);
                 if is_after_bad_batch
                     && batch_header.is_none()
-                    && BatchHeader::is_begun(block, self.nonce)
+                    && BatchHeader::looks_like_header(block, self.nonce)
                 {
                     rest.damaged_header.get_or_insert(offset);
                 }

@@ -22,9 +22,9 @@ use crate::wal::{names, wal_directory};
 /// The file's name in the data directory.
 const NAME: &str = "reserve";
 /// The file's name while it is being written. Such a file is removed at the next start.
-const NAME_IN_MAKING: &str = "reserve.new";
+const TEMPORARY_NAME: &str = "reserve.new";
 /// Bytes written at once.
-const PIECE: u64 = 1 << 20;
+const CHUNK_BYTES: u64 = 1 << 20;
 
 /// When a disk counts as nearly full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,7 +113,7 @@ impl<D: Disk> Reserve<D> {
     /// Call it at the start and rarely afterwards, since it takes a moment. A disk that fills up
     /// meanwhile is no error.
     pub fn keep(&self) -> Result<SpaceState, DiskError> {
-        let temporary_path = self.data.join(NAME_IN_MAKING);
+        let temporary_path = self.data.join(TEMPORARY_NAME);
         disk::remove_if_there(&*self.disk, &temporary_path)?;
         let bytes = self.wanted_bytes()?;
         if self.holds(bytes)? {
@@ -170,7 +170,7 @@ impl<D: Disk> Reserve<D> {
         let mut offset = 0;
         let mut noise_state = 0x9e37_79b9_7f4a_7c15;
         while offset < bytes {
-            let length = bytes.saturating_sub(offset).min(PIECE);
+            let length = bytes.saturating_sub(offset).min(CHUNK_BYTES);
             file.write_at(
                 offset,
                 &noise(&mut noise_state, usize::try_from(length).unwrap_or(0)),

@@ -13,10 +13,10 @@ use sha2::{Digest, Sha256};
 /// Version of the layout of seals and of the files of a chapter.
 pub const FORMAT: u16 = 1;
 /// Bytes of the largest seal.
-pub const MAX_SEAL: usize = FIXED + 4 + 8 * ConfState::MAX_MEMBERS;
+pub const MAX_SEAL: usize = FIXED_BYTES + 4 + 8 * ConfState::MAX_MEMBERS;
 const MAGIC: [u8; 8] = *b"ELOGSEAL";
 /// Bytes of a seal without its members.
-const FIXED: usize = 346;
+const FIXED_BYTES: usize = 346;
 
 /// Summary of one of the chapter's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -97,10 +97,10 @@ impl Seal {
                 .unwrap_or(u16::MAX)
                 .to_le_bytes()
         };
-        let mut bytes = Vec::with_capacity(FIXED + members.len());
+        let mut bytes = Vec::with_capacity(FIXED_BYTES + members.len());
         bytes.extend(MAGIC);
         bytes.extend(FORMAT.to_le_bytes());
-        bytes.extend(length_bytes(FIXED + members.len()));
+        bytes.extend(length_bytes(FIXED_BYTES + members.len()));
         bytes.extend(self.cluster.get());
         bytes.extend(self.chapter.get().to_le_bytes());
         for position in [self.first, self.last] {
@@ -250,7 +250,7 @@ mod tests {
         let seal = seal();
         let bytes = seal.encode();
         assert_eq!(Seal::decode(&bytes), Ok(seal));
-        assert_eq!(bytes.len(), FIXED + 4 + 24);
+        assert_eq!(bytes.len(), FIXED_BYTES + 4 + 24);
         assert_eq!(&bytes[308..310], 28_u16.to_le_bytes());
         for at in 0..bytes.len() {
             let mut bad = bytes.clone();

@@ -291,13 +291,13 @@ impl<D: Disk> Spool<D> {
         while usize::from(self.place.is_some()) < self.segments.len()
             && let Some(oldest) = self
                 .segments
-                .pop_front_if(|oldest| is_done_with(oldest, upto))
+                .pop_front_if(|oldest| is_acknowledged(oldest, upto))
         {
-            self.give_up(oldest).map_err(|source| self.poison(source))?;
+            self.recycle_segment(oldest).map_err(|source| self.poison(source))?;
             files += 1;
         }
         if self.given_before <= upto {
-            files += self.forget_unread().map_err(|source| self.poison(source))?;
+            files += self.delete_unreadable_files().map_err(|source| self.poison(source))?;
         }
         if files > 0 {
             self.disk
@@ -481,13 +481,13 @@ impl<D: Disk> Spool<D> {
         self.place = None;
     }
 
-    fn give_up(&mut self, segment: Segment<D::File>) -> Result<(), DiskError> {
+    fn recycle_segment(&mut self, segment: Segment<D::File>) -> Result<(), DiskError> {
         let path = names::log_file(&self.directory, segment.header.sequence);
         self.spares.recycle(&path, segment.file)
     }
 
     /// Deletes unreadable files whose loss is in the log.
-    fn forget_unread(&mut self) -> Result<u64, DiskError> {
+    fn delete_unreadable_files(&mut self) -> Result<u64, DiskError> {
         let mut files = 0;
         while let Some(path) = self.unread.pop() {
             self.disk.remove(&path)?;
@@ -511,7 +511,7 @@ fn sync<F: DiskFile>(file: &F) -> Result<(), DiskError> {
 }
 
 /// Whether all records of a file have numbers up to this one.
-fn is_done_with<F>(segment: &Segment<F>, upto: OriginSequence) -> bool {
+fn is_acknowledged<F>(segment: &Segment<F>, upto: OriginSequence) -> bool {
     #[cfg(bug = "spool_forgets_unsent")]
     if crate::planted::is_on("spool_forgets_unsent") {
         return segment::before(&segment.header).sequence < upto;

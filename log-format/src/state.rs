@@ -270,7 +270,7 @@ pub struct Reader<F: DiskFile> {
 impl<F: DiskFile> Reader<F> {
     /// Opens a saved state.
     pub fn open<D: Disk<File = F>>(disk: &D, data: &Path, name: Name) -> Result<Self, SavedError> {
-        Self::over(disk.open(&name.path(data), Access::Read)?, name)
+        Self::from_file(disk.open(&name.path(data), Access::Read)?, name)
     }
 
     /// Opens the staged file as this state.
@@ -279,13 +279,13 @@ impl<F: DiskFile> Reader<F> {
         data: &Path,
         name: Name,
     ) -> Result<Self, SavedError> {
-        Self::over(
+        Self::from_file(
             disk.open(&directory(data).join(STAGED), Access::Read)?,
             name,
         )
     }
 
-    fn over(file: F, name: Name) -> Result<Self, SavedError> {
+    fn from_file(file: F, name: Name) -> Result<Self, SavedError> {
         let header = Header::of(&file, name)?;
         let decoder =
             Source::unpack(file, HEADER_LENGTH as u64).map_err(|error| damage(name, error))?;

@@ -18,7 +18,7 @@ pub(crate) fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, C
         return Err(CodecError::UnknownSchema { kind, schema });
     }
     if schema < kind.schema() {
-        return old(kind, schema, payload);
+        return decode_old_schema(kind, schema, payload);
     }
     if kind == Kind::AttackObserved
         && let Some(attack) = attack::read(payload)
@@ -29,7 +29,7 @@ pub(crate) fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, C
 }
 
 /// Decodes what an older version wrote.
-fn old(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecError> {
+fn decode_old_schema(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecError> {
     Ok(match (kind, schema) {
         (Kind::ServerAdded, 1) => {
             ServerAdded::from(unpack::<spec_v1::ServerAdded1>(kind, payload)?).into()

@@ -100,14 +100,14 @@ pub enum Problem {
     #[error("stray bytes: {0}")]
     Stray(Stray),
     /// An entry does not decode: a host stops there.
-    #[error("entry {index} does not decode: {}", chain(source))]
+    #[error("entry {index} does not decode: {}", error_chain(source))]
     Undecodable {
         index: LogIndex,
         #[source]
         source: EnvelopeError,
     },
     /// A chapter is damaged.
-    #[error("{}", chain(.0))]
+    #[error("{}", error_chain(.0))]
     Chapter(Box<ChapterError>),
     /// Entries are neither in a chapter nor in the log.
     #[error("the entries from {from} on are in no chapter, and the log begins with {first}")]
@@ -149,7 +149,7 @@ pub enum Problem {
         host: HostId,
     },
     /// Entries from this one on could not be read.
-    #[error("entry {index} cannot be read: {}", chain(source))]
+    #[error("entry {index} cannot be read: {}", error_chain(source))]
     Unreadable {
         /// The first unreadable entry.
         index: LogIndex,
@@ -537,7 +537,7 @@ fn erased_chapters<D: Disk>(disk: &D, data: &Path) -> BTreeSet<ChapterNumber> {
 }
 
 /// An error with all its sources, on one line.
-fn chain(error: &dyn std::error::Error) -> String {
+fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(error) = source {

@@ -191,7 +191,7 @@ impl<D: Disk> Wal<D> {
                 found: Box::new(walk.identity),
             });
         }
-        let ended = settle(&walk)?;
+        let ended = recover_tail(&walk)?;
         let scrubbed = scrub(&walk.strays)?;
         // The data just read may be only in memory: written by a process that was killed before its
         // sync, or whose sync failed.
@@ -248,7 +248,7 @@ impl<D: Disk> Wal<D> {
     pub fn append(&mut self, batch: &Batch<'_>) -> Result<Appended, AppendError> {
         self.refuse_poisoned()?;
         self.check(batch)?;
-        if self.may_wait(batch) {
+        if self.can_be_delayed(batch) {
             return Ok(Appended::Waiting);
         }
         match self.write(batch) {
@@ -333,7 +333,7 @@ impl<D: Disk> Wal<D> {
             return Ok(());
         };
         let is_consecutive = |pair: &[LogEntry]| matches!(pair, [previous, next] if previous.index.next() == next.index);
-        if !index.takes(first) || !batch.entries.windows(2).all(is_consecutive) {
+        if !index.is_appendable(first) || !batch.entries.windows(2).all(is_consecutive) {
             return Err(AppendError::Gap {
                 first,
                 last: index.last().index,
@@ -350,7 +350,7 @@ impl<D: Disk> Wal<D> {
 
     /// Whether the batch may be delayed: it has `Durability::Later`, and only the commit index
     /// moved.
-    fn may_wait(&self, batch: &Batch<'_>) -> bool {
+    fn can_be_delayed(&self, batch: &Batch<'_>) -> bool {
         batch.durability == Durability::Later
             && batch.entries.is_empty()
             && batch.conf_state.is_none()
@@ -588,7 +588,7 @@ fn zero_again<F: DiskFile>(tail: &walk::Tail<F>) -> Result<(), DiskError> {
 }
 
 /// Zeroes a torn tail; refuses a damaged log.
-fn settle<F: DiskFile>(walk: &Walk<F>) -> Result<TailEnd, RecoverError> {
+fn recover_tail<F: DiskFile>(walk: &Walk<F>) -> Result<TailEnd, RecoverError> {
     match &walk.ending {
         Ending::Clean => Ok(TailEnd::Clean),
         #[cfg(bug = "tail_not_zeroed")]

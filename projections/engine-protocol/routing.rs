@@ -98,7 +98,7 @@ impl Routing {
     }
 
     /// The servers whose outside address this host holds.
-    pub fn held(&self) -> impl Iterator<Item = &ForwardedServer> {
+    pub fn servers_with_address_here(&self) -> impl Iterator<Item = &ForwardedServer> {
         self.forwarded
             .iter()
             .filter(|server| server.holder == self.host)

@@ -7,7 +7,7 @@ use log_format::event::{
     PoolChange, ServerLocation, SessionEnd, TaskKind, UserStatus, Value,
 };
 
-use crate::address::shown;
+use crate::address::format_network;
 use crate::block_table::network_of;
 
 /// The object that an audited action applies to.
@@ -280,7 +280,7 @@ pub(crate) fn is_audited(event: &Event) -> bool {
 /// The event that gives an entry's audit record its action; `None` if the entry has no record. An
 /// entry can have several audited events: a suspension also revokes tokens and ends sessions.
 pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
-    const FOLLOWING: [Kind; 8] = [
+    const SECONDARY_KINDS: [Kind; 8] = [
         Kind::TaskEnded,
         Kind::LeftoversNoted,
         Kind::AddressReleased,
@@ -294,7 +294,7 @@ pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
     // The name of a server's address is a side effect of the task that created the server.
     let ends_task = events(envelope).any(|event| event.kind() == Kind::TaskEnded);
     let audited = audited.filter(|event| !ends_task || !matches!(event, Event::Settings(_)));
-    audited.min_by_key(|event| FOLLOWING.iter().position(|kind| *kind == event.kind()))
+    audited.min_by_key(|event| SECONDARY_KINDS.iter().position(|kind| *kind == event.kind()))
 }
 
 pub(crate) fn account(event: &Event) -> Option<&AccountEvent> {
@@ -454,7 +454,7 @@ pub(crate) fn targets(event: &Event) -> Vec<Target> {
     if let Some(network) = network(event) {
         return vec![Target {
             kind: "address",
-            name: shown(&network),
+            name: format_network(&network),
         }];
     }
     for (kind, name) in [

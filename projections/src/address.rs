@@ -82,7 +82,7 @@ pub fn canonical_network(network: IpNet) -> IpNet {
 }
 
 /// Formats a network. A single address is written without its prefix length.
-pub(crate) fn shown(network: &IpNet) -> String {
+pub(crate) fn format_network(network: &IpNet) -> String {
     if network.prefix_len() == network.max_prefix_len() {
         network.addr().to_string()
     } else {
@@ -91,7 +91,7 @@ pub(crate) fn shown(network: &IpNet) -> String {
 }
 
 /// The special meaning of an address, if it has one.
-pub(crate) fn special(address: IpAddr) -> Option<NeverBlocked> {
+pub(crate) fn special_meaning(address: IpAddr) -> Option<NeverBlocked> {
     SPECIAL
         .iter()
         .find(|(network, _)| network.contains(&address))
@@ -162,7 +162,7 @@ mod tests {
             ("10.0.0.1", None),
             ("2001:db8::1", None),
         ] {
-            assert_eq!(special(address(given)), expected, "{given}");
+            assert_eq!(special_meaning(address(given)), expected, "{given}");
         }
     }
 

@@ -369,7 +369,7 @@ impl AlertKind {
 }
 
 /// How many of the first alerts fit into one event.
-pub fn fits_an_event(alerts: &[Alert]) -> usize {
+pub fn count_fitting_in_event(alerts: &[Alert]) -> usize {
     /// An upper bound for the bytes that numbers and lengths take in an alert or one of its
     /// servers.
     const OVERHEAD: usize = 40;

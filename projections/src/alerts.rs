@@ -52,7 +52,7 @@ pub use self::phones::{PhoneFacts, Side};
 pub use self::reachability::{forwards_lost_text, names_lost_text};
 pub use self::routes::{exposure_text, move_warning_text, unreachable_text};
 pub use self::tracker::{Changes, Findings, Tracker};
-pub use crate::alert_kinds::{AlertKind, fits_an_event};
+pub use crate::alert_kinds::{AlertKind, count_fitting_in_event};
 use crate::decide::SYSTEM;
 use crate::decide::Server;
 use crate::read::{Hosting, ReadModels};
@@ -77,7 +77,7 @@ impl AlertTarget {
             subject: AlertSubject {
                 kind,
                 id: id.to_owned(),
-                name: cut(name),
+                name: truncate_text(name),
             },
             host: None,
             server: None,
@@ -144,9 +144,9 @@ impl AlertTarget {
             reporter: None,
             servers: self.server.iter().cloned().collect(),
             since: Timestamp::ZERO,
-            text: cut(text),
+            text: truncate_text(text),
             error: String::new(),
-            remedy: cut(remedy),
+            remedy: truncate_text(remedy),
         }
     }
 }
@@ -165,7 +165,7 @@ pub fn with_servers<'a>(alert: Alert, servers: impl Iterator<Item = &'a Server>)
 /// Adds the error message that has caused an alert.
 pub fn with_error(alert: Alert, error: &str) -> Alert {
     Alert {
-        error: cut(error),
+        error: truncate_text(error),
         ..alert
     }
 }
@@ -208,7 +208,7 @@ fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
     }
 }
 
-fn cut(text: &str) -> String {
+fn truncate_text(text: &str) -> String {
     text.chars().take(MAX_TEXT_CHARACTERS).collect()
 }
 
@@ -315,7 +315,7 @@ mod tests {
     fn the_largest_alert_fits_into_an_event_and_has_a_short_sentence() {
         let servers =
             (0..Alert::MAX_SERVERS).map(|number| (format!("{number:031}"), "p".repeat(64)));
-        let long = cut(&"😀".repeat(10_000));
+        let long = truncate_text(&"😀".repeat(10_000));
         let alert = Alert {
             error: long.clone(),
             remedy: long,
@@ -333,7 +333,7 @@ mod tests {
                 < 600
         );
         let mut alerts = vec![alert; 3];
-        alerts.truncate(fits_an_event(&alerts));
+        alerts.truncate(count_fitting_in_event(&alerts));
         assert_eq!(alerts.len(), 1);
         let event = Event::from(AlertsRaised {
             alerts,

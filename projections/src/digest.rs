@@ -21,13 +21,13 @@ use sha2::{Digest, Sha256};
 
 /// The size of the buffer in front of the hash. Fields are small, and a call for each would cost
 /// more than the hashing. A whole attack fits into the buffer.
-const GATHERED: usize = 512;
+const BUFFER_BYTES: usize = 512;
 
 /// Receives canonical bytes.
 #[derive(Debug)]
 pub(crate) struct CanonicalHasher {
     hash: Sha256,
-    waiting: [u8; GATHERED],
+    waiting: [u8; BUFFER_BYTES],
     filled: usize,
 }
 
@@ -36,7 +36,7 @@ impl CanonicalHasher {
     pub(crate) fn of(put: impl FnOnce(&mut Self)) -> [u8; 32] {
         let mut out = Self {
             hash: Sha256::new(),
-            waiting: [0; GATHERED],
+            waiting: [0; BUFFER_BYTES],
             filled: 0,
         };
         put(&mut out);
@@ -361,8 +361,8 @@ mod tests {
 
     #[test]
     fn the_hash_is_that_of_all_bytes_however_they_are_cut() {
-        let bytes: Vec<u8> = (0..=250).cycle().take(5 * GATHERED).collect();
-        for length in [1, 7, GATHERED - 1, GATHERED, GATHERED + 1, bytes.len()] {
+        let bytes: Vec<u8> = (0..=250).cycle().take(5 * BUFFER_BYTES).collect();
+        for length in [1, 7, BUFFER_BYTES - 1, BUFFER_BYTES, BUFFER_BYTES + 1, bytes.len()] {
             let hash =
                 CanonicalHasher::of(|out| bytes.chunks(length).for_each(|piece| out.update(piece)));
             assert_eq!(

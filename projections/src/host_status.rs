@@ -56,7 +56,7 @@ pub struct Danger {
 impl Danger {
     /// The maximum number of dangers that one host reports: one about each other member, and its
     /// own.
-    pub const MOST: usize = 40;
+    pub const MAX_PER_HOST: usize = 40;
 
     /// The problem, followed by the remedy.
     pub fn detail(&self) -> String {

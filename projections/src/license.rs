@@ -94,7 +94,7 @@ impl LicenseFile {
     fn of_claims(claims: &Value, authority: &Ed25519KeyPair) -> Self {
         let mut line = String::new();
         for unit in claims.to_string().encode_utf16() {
-            match u8::try_from(unit).ok().filter(|byte| is_kept(*byte)) {
+            match u8::try_from(unit).ok().filter(|byte| is_license_byte(*byte)) {
                 Some(byte) => line.push(char::from(byte)),
                 None => line.push_str(&format!("\\u{unit:04x}")),
             }
@@ -111,9 +111,9 @@ impl LicenseFile {
         if bytes.len() > MAX_FILE_BYTES {
             return not_a_license(format!("it has more than {MAX_FILE_BYTES} bytes"));
         }
-        let text = kept(bytes);
-        let begin = kept(BEGIN.as_bytes());
-        let end = kept(END.as_bytes());
+        let text = license_characters(bytes);
+        let begin = license_characters(BEGIN.as_bytes());
+        let end = license_characters(END.as_bytes());
         let Some((_, rest)) = text.split_once(&begin) else {
             return match text.is_empty() {
                 true => not_a_license("it is empty".to_owned()),
@@ -241,15 +241,15 @@ fn terms(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
 
 /// Whether a byte belongs to the licence. `>` does not, since mail programs put it before quoted
 /// lines.
-fn is_kept(byte: u8) -> bool {
+fn is_license_byte(byte: u8) -> bool {
     byte.is_ascii_graphic() && byte != b'>'
 }
 
-fn kept(bytes: &[u8]) -> String {
+fn license_characters(bytes: &[u8]) -> String {
     bytes
         .iter()
         .copied()
-        .filter(|byte| is_kept(*byte))
+        .filter(|byte| is_license_byte(*byte))
         .map(char::from)
         .collect()
 }

@@ -54,7 +54,7 @@ impl<T: Listed> NetworkList<T> {
     }
 
     /// Whether the network has an entry, even an ended one.
-    pub(crate) fn has_place(&self, network: &IpNet) -> bool {
+    pub(crate) fn has_entry(&self, network: &IpNet) -> bool {
         self.entries.contains_key(network)
     }
 

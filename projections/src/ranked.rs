@@ -30,7 +30,7 @@ impl<T: Ord + Copy> Ranked<T> {
 
     /// Adds an item, unless it is there already.
     pub(crate) fn insert(&mut self, item: T) {
-        let chunk_index = self.chunk_of(&item);
+        let chunk_index = self.chunk_index_of(&item);
         let Some(chunk) = self.chunks.get_mut(chunk_index) else {
             self.chunks.push(vec![item]);
             self.len += 1;
@@ -48,7 +48,7 @@ impl<T: Ord + Copy> Ranked<T> {
     }
 
     pub(crate) fn remove(&mut self, item: &T) {
-        let chunk_index = self.chunk_of(item);
+        let chunk_index = self.chunk_index_of(item);
         let Some(chunk) = self.chunks.get_mut(chunk_index) else {
             return;
         };
@@ -79,7 +79,7 @@ impl<T: Ord + Copy> Ranked<T> {
 
     /// The number of smaller items; `None` if this one is not in the set.
     pub(crate) fn position(&self, item: &T) -> Option<usize> {
-        let chunk_index = self.chunk_of(item);
+        let chunk_index = self.chunk_index_of(item);
         let offset = self.chunks.get(chunk_index)?.binary_search(item).ok()?;
         Some(
             self.chunks
@@ -112,7 +112,7 @@ impl<T: Ord + Copy> Ranked<T> {
     }
 
     /// The chunk that has the item, or into which it belongs.
-    fn chunk_of(&self, item: &T) -> usize {
+    fn chunk_index_of(&self, item: &T) -> usize {
         let smaller = self
             .chunks
             .partition_point(|chunk| chunk.last().is_some_and(|last| last < item));

@@ -65,7 +65,7 @@ impl Folded {
         [model, views]: &[Vec<u8>; HASHED_FRAMES],
     ) -> Result<(Self, [u8; 32]), StateError> {
         let (mut views, attacks): (ReadModels, _) = codec::decode_named(views)?;
-        views.put_in_order();
+        views.rebuild_order();
         Ok((
             Self {
                 model: codec::decode_named(model)?,

@@ -40,11 +40,11 @@ pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRan
         let is_inside = |outer: &IpNet| entry.is_some_and(|(network, _)| outer.contains(network));
         while let Some((outer, value)) = enclosing.pop_if(|(outer, _)| !is_inside(outer)) {
             push(next, Some(outer.broadcast()), value);
-            next = beside(outer.broadcast(), 1);
+            next = offset_address(outer.broadcast(), 1);
         }
         let Some((network, value)) = entry else { break };
         if let Some((_, outer)) = enclosing.last() {
-            push(next, beside(network.network(), -1), *outer);
+            push(next, offset_address(network.network(), -1), *outer);
         }
         next = Some(network.network());
         enclosing.push((*network, *value));
@@ -53,7 +53,7 @@ pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRan
 }
 
 /// The address at this offset; `None` beyond the ends of its family.
-fn beside(address: IpAddr, offset: i8) -> Option<IpAddr> {
+fn offset_address(address: IpAddr, offset: i8) -> Option<IpAddr> {
     Some(match address {
         IpAddr::V4(v4) => {
             Ipv4Addr::from_bits(v4.to_bits().checked_add_signed(offset.into())?).into()

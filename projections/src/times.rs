@@ -22,7 +22,7 @@ use thiserror::Error;
 pub const DAY: Duration = Duration::from_secs(86_400);
 const DATES: [&str; 3] = ["%Y-%m-%d", "%A, %d %B %Y", "%d %B %Y"];
 /// The maximum number of bytes that are examined: twice the longest form.
-const LONGEST: usize = 100;
+const MAX_TIME_LENGTH: usize = 100;
 
 /// The inclusive range of instants that a written time covers. Printed times are truncated, so an
 /// event "at 03:04:05" happened up to a second later.
@@ -58,7 +58,7 @@ pub enum NotATime {
 /// Parses a time in any of the supported forms.
 pub fn read(text: &str) -> Result<Span, NotATime> {
     let text = Some(text.trim())
-        .filter(|text| text.len() <= LONGEST)
+        .filter(|text| text.len() <= MAX_TIME_LENGTH)
         .ok_or(NotATime::Form)?;
     let dated = DATES
         .iter()

@@ -23,19 +23,19 @@ use crate::pcap_file::frame;
 use crate::policy::TFTP;
 
 /// The snapshot length of the main buffer, in bytes. With libpcap's header, a slot is half a page.
-const SHORT: i32 = 1_900;
+const SHORT_SNAPLEN: i32 = 1_900;
 /// Sizes of the buffer for short frames in MiB, tried in order. The largest has 4,200 slots, so a
 /// host that is busy elsewhere for 10 ms loses nothing at 400,000 frames a second.
 const SHORT_MIB: [i32; 3] = [8, 4, 2];
 /// The snapshot length of the buffer for long frames, in bytes. With libpcap's header, a slot is
 /// four pages. Longer UDP messages come in fragments. TCP segments that the kernel has merged
 /// beyond this length lose their end.
-const LONG: i32 = 16_256;
+const LONG_SNAPLEN: i32 = 16_256;
 /// Sizes of the buffer for long frames in MiB, tried in order. The largest has 256 slots.
 const LONG_MIB: [i32; 2] = [4, 1];
 /// Frames longer than this go to both buffers. The kernel's length excludes the VLAN tag and the
 /// header that libpcap may add.
-const LONG_FROM: u32 = SHORT.unsigned_abs() - 32;
+const LONG_FROM: u32 = SHORT_SNAPLEN.unsigned_abs() - 32;
 /// Limits on the number of port ranges in the kernel's filter, tried in order. Each range takes up
 /// to 2.5 KB of `net.core.optmem_max`, which is 20 KB before Linux 6.8. The rest of the filter
 /// takes 10 KB.
@@ -80,7 +80,7 @@ pub struct LiveCapture {
     count: u64,
     buffer_mib: i32,
     /// Whether the last read returned nothing. Only then does the next one wait.
-    is_dry: bool,
+    was_last_read_empty: bool,
     is_filtered: bool,
     pace: Pace,
 }
@@ -90,8 +90,8 @@ impl LiveCapture {
     pub fn open(device: &str, ports: &[PortRange]) -> Result<Self, OpenCapture> {
         // The kernel serves the newest capture first. `long` is opened last, so a long frame is
         // always there by the time its start is.
-        let (short, short_mib) = activate(device, SHORT, &SHORT_MIB)?;
-        let (long, long_mib) = activate(device, LONG, &LONG_MIB)?;
+        let (short, short_mib) = activate(device, SHORT_SNAPLEN, &SHORT_MIB)?;
+        let (long, long_mib) = activate(device, LONG_SNAPLEN, &LONG_MIB)?;
         let mut opened = Self {
             link: LinkType::from_number(short.get_datalink().0),
             short,
@@ -100,7 +100,7 @@ impl LiveCapture {
             device: device.to_owned(),
             count: 0,
             buffer_mib: short_mib + long_mib,
-            is_dry: true,
+            was_last_read_empty: true,
             is_filtered: false,
             pace: Pace::default(),
         };
@@ -166,12 +166,12 @@ impl LiveCapture {
         reason = "the frame borrows from the capture, as no Iterator's item can"
     )]
     pub fn next(&mut self) -> Result<Option<Frame<'_>>, OpenCapture> {
-        if self.is_dry {
+        if self.was_last_read_empty {
             self.wait()?;
         }
         match self.short.next_packet() {
             Ok(packet) => {
-                self.is_dry = false;
+                self.was_last_read_empty = false;
                 self.count += 1;
                 let mut start = frame(&packet, self.link, self.count);
                 self.pace.note(start.at);
@@ -185,7 +185,7 @@ impl LiveCapture {
                 Ok(Some(start))
             }
             Err(pcap::Error::TimeoutExpired) => {
-                self.is_dry = true;
+                self.was_last_read_empty = true;
                 Ok(None)
             }
             Err(source) => Err(OpenCapture::Read {

@@ -19,7 +19,7 @@ use maxminddb::{MaxMindDbError, PathElement, Reader};
 use thiserror::Error;
 
 use self::borders::Borders;
-use self::tree::{Endless, Part, Tree};
+use self::tree::{Endless, Subtree, Tree};
 pub use self::trial::Unsuitable;
 
 /// Maximum size of a database. A country database has about eight million bytes.
@@ -114,13 +114,13 @@ impl Countries {
                 .entry(record)
                 .or_insert_with(|| look_up(reader, address))
         };
-        let [mut v4, mut v6] = [bytes.len() / 4; 2].map(Borders::with_room);
+        let [mut v4, mut v6] = [bytes.len() / 4; 2].map(Borders::with_capacity);
         let mut aliases = Vec::new();
-        tree.each_v4(|Part { record, first, .. }| {
+        tree.each_v4(|Subtree { record, first, .. }| {
             v4.push(first, country(record, ipv4(first).into()))
         })?;
         tree.each_v6(
-            |Part {
+            |Subtree {
                  record,
                  first,
                  open: host_bits,
@@ -165,8 +165,8 @@ impl Countries {
 
     /// All networks whose country is wanted.
     pub fn networks(&self, wanted: impl Fn(Country) -> bool) -> Networks {
-        let v4 = self.v4.stretches(u32::MAX.into(), &wanted);
-        let v6 = self.v6.stretches(u128::MAX, &wanted);
+        let v4 = self.v4.wanted_ranges(u32::MAX.into(), &wanted);
+        let v6 = self.v6.wanted_ranges(u128::MAX, &wanted);
         let ipv6 = Ipv6Addr::from_bits;
         Networks {
             v4: v4

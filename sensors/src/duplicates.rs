@@ -16,7 +16,7 @@ use crate::observation::Finding;
 use crate::table::Table;
 
 /// The maximum time between two sensors' reports of the same thing.
-const APART: Duration = Duration::from_secs(10);
+const DUPLICATE_WINDOW: Duration = Duration::from_secs(10);
 /// The maximum number of remembered reports: two seconds' worth, if a sensor's queue of failed
 /// authentications is full.
 const CAPACITY: usize = 32_768;
@@ -66,7 +66,7 @@ impl Duplicates {
                 ))
             }
         };
-        self.is_first(sensor, hash, now)
+        self.record_first_report(sensor, hash, now)
     }
 
     /// Sums the rejections that no other sensor has reported, ordered by source. If there are more
@@ -84,7 +84,7 @@ impl Duplicates {
             strength,
         } in rejections
         {
-            if self.is_first(sensor, self.key.hash_one((source, message)), now) {
+            if self.record_first_report(sensor, self.key.hash_one((source, message)), now) {
                 let (proven, halves) = sums.entry(*source).or_default();
                 match strength {
                     Strength::Proven => *proven += 1,
@@ -112,9 +112,9 @@ impl Duplicates {
         deltas
     }
 
-    fn is_first(&mut self, sensor: usize, hash: u64, now: Timestamp) -> bool {
+    fn record_first_report(&mut self, sensor: usize, hash: u64, now: Timestamp) -> bool {
         let known = self.reported.get(&hash);
-        if known.is_some_and(|(first, at)| *first != sensor && now.since(*at) < APART) {
+        if known.is_some_and(|(first, at)| *first != sensor && now.since(*at) < DUPLICATE_WINDOW) {
             return false;
         }
         self.reported.insert(hash, (sensor, now));

@@ -52,7 +52,7 @@ use crate::detect::one_way::OneWay;
 use crate::detect::outgoing::Outgoing;
 use crate::detect::partners::Partners;
 use crate::detect::prefix_walk::PrefixWalk;
-use crate::detect::probes::COMES_BACK;
+use crate::detect::probes::MONITORING_RETURN_SECONDS;
 use crate::detect::protected::Protected;
 use crate::detect::reports::Reports;
 use crate::detect::sources::{GRACE, Sources};
@@ -89,7 +89,7 @@ use waiting::Waiting;
 
 /// Shortest payload that counts as an attempt at SIP. Shorter ones, such as "jaK", "hello" or
 /// zeros, keep a NAT binding open.
-const SHORTEST: usize = 32;
+const MIN_SIP_PAYLOAD: usize = 32;
 /// Maximum number of sources that the statistics count exactly.
 const SOURCES_COUNTED: usize = 65_536;
 
@@ -197,7 +197,7 @@ impl PacketContext {
 
 impl CapturedMessage<'_, '_> {
     /// Whether the capture may have cut off some headers.
-    fn is_in_part(&self) -> bool {
+    fn may_lack_headers(&self) -> bool {
         self.seen.is_cut && self.message.defects.has(Defect::Unfinished)
     }
 }
@@ -281,7 +281,7 @@ impl Engine {
     /// Analyses a frame and appends its findings.
     pub fn frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) {
         let seen = self.begin(frame, findings);
-        if let Some(datagram) = &packet::usual(frame)
+        if let Some(datagram) = &packet::decode_usual(frame)
             && !self.is_forged((datagram.source, datagram.destination), seen)
         {
             if !self.is_blocked((datagram.source, datagram.destination), seen, findings) {
@@ -401,7 +401,7 @@ impl Engine {
             self.run_last_check(check, now, findings);
         }
         self.run_waiting(
-            now.after(Duration::from_secs(COMES_BACK.into())),
+            now.after(Duration::from_secs(MONITORING_RETURN_SECONDS.into())),
             now,
             findings,
         );
@@ -515,7 +515,7 @@ impl Engine {
             });
             return self.message(datagram, Origin::Datagram, seen, findings);
         }
-        self.cover_datagram(datagram, seen);
+        self.check_datagram_coverage(datagram, seen);
         match (datagram.source_port, datagram.destination_port) {
             (DNS, _) | (_, DNS) => self.dns(datagram, seen, findings),
             _ => self.tftp(datagram, seen, findings),
@@ -537,7 +537,7 @@ impl Engine {
         }
         let ports = &self.prepared.watched_tcp;
         if !ports.has(destination_port) && !ports.has(source_port) {
-            return self.cover_segment(segment, seen);
+            return self.check_segment_coverage(segment, seen);
         }
         self.statistics.tcp_segments += 1;
         if segment.is_closing() && ports.has(destination_port) && !seen.is_tunnelled {
@@ -595,7 +595,7 @@ impl Engine {
         if self.prepared.tls.has(destination_port) {
             self.note_tls_client(segment, has_hello, seen);
         }
-        self.cover_segment(segment, seen);
+        self.check_segment_coverage(segment, seen);
     }
 
     /// Handles a message that a telephone system reports over HEP, received at `at` by this host's
@@ -612,7 +612,7 @@ impl Engine {
             destination_port: report.destination_port,
             payload: report.payload,
         };
-        self.cover_report(report);
+        self.check_report_coverage(report);
         let is_proven = report.transport.is_connection();
         // Reporters split long messages and drop what does not fit.
         let seen = PacketContext {
@@ -630,7 +630,7 @@ impl Engine {
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        let is_short = datagram.payload.len() < SHORTEST;
+        let is_short = datagram.payload.len() < MIN_SIP_PAYLOAD;
         let counter = match sip::shape(datagram.payload) {
             Shape::Keepalive => return self.statistics.keepalives += 1,
             Shape::Stun => return self.statistics.not_sip += 1,
@@ -705,7 +705,7 @@ impl Engine {
             }
             StartLine::Response { status, .. } => {
                 if is_to_sip && matches!(status, 401 | 407) {
-                    self.challenge_of_victim(
+                    self.handle_peer_challenge(
                         &captured(datagram.path(), datagram.source_port),
                         findings,
                     );
@@ -717,7 +717,7 @@ impl Engine {
                     }
                     self.answer(&captured, status, findings);
                 } else if !is_from_sip && origin == Origin::Datagram {
-                    self.cover_datagram(datagram, seen);
+                    self.check_datagram_coverage(datagram, seen);
                 }
             }
         }
@@ -747,7 +747,7 @@ impl Engine {
         };
         is_local
             || is_group
-            || self.prepared.is_never(source)
+            || self.prepared.is_never_blamed(source)
             || self.outbound.has(source, path.victim, self.timeline.now())
     }
 

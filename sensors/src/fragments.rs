@@ -24,7 +24,7 @@ use crate::tunnel::Tunnel;
 /// victim does not.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of incomplete packets: as many as a thousand hosts send at once.
-const MAX_UNDER_WAY: usize = 1_024;
+const MAX_INCOMPLETE: usize = 1_024;
 /// A packet is dropped when its sender has sent this many other fragments without continuing it, as
 /// with Linux's `ipfrag_max_dist`. That also bounds the incomplete packets of one sender.
 const MAX_DISTANCE: u32 = 64;
@@ -53,7 +53,7 @@ pub(crate) struct Fragment<'a> {
 
 /// A reassembled packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Whole {
+pub(crate) struct ReassembledPacket {
     pub(crate) source: IpAddr,
     pub(crate) destination: IpAddr,
     pub(crate) protocol: u8,
@@ -64,11 +64,11 @@ pub(crate) struct Whole {
 
 /// Source, destination, protocol, identification and tunnel. Fragments of different tunnels never
 /// mix. Otherwise an attacker could corrupt the packets of an honest source.
-type Name = (IpAddr, IpAddr, u8, u32, Option<Tunnel>);
+type PacketKey = (IpAddr, IpAddr, u8, u32, Option<Tunnel>);
 
 /// The incomplete packets.
 pub(crate) struct Fragments {
-    under_way: Table<Name, Partial>,
+    incomplete: Table<PacketKey, Partial>,
     /// The senders that have an incomplete packet, by source and destination.
     senders: HashMap<(IpAddr, IpAddr), Sender, Key>,
     bytes: usize,
@@ -80,7 +80,7 @@ struct Sender {
     fragments: u32,
     /// The sender's incomplete packets, each with the number of its last fragment; the earliest
     /// first.
-    packets: Vec<(Name, u32)>,
+    packets: Vec<(PacketKey, u32)>,
 }
 
 #[derive(Default)]
@@ -107,7 +107,7 @@ enum Added {
 impl Fragments {
     pub(crate) fn new(key: Key) -> Self {
         Self {
-            under_way: Table::new(MAX_UNDER_WAY, key),
+            incomplete: Table::new(MAX_INCOMPLETE, key),
             senders: HashMap::with_hasher(key),
             bytes: 0,
             lost: 0,
@@ -117,7 +117,7 @@ impl Fragments {
     /// Fill levels: incomplete packets, and their bytes.
     pub(crate) fn fill(&self) -> [Fill; 2] {
         [
-            self.under_way.fill(),
+            self.incomplete.fill(),
             Fill {
                 held: self.bytes,
                 capacity: MAX_BYTES,
@@ -131,7 +131,7 @@ impl Fragments {
     }
 
     /// Adds a fragment. Returns the packet if it is now complete.
-    pub(crate) fn add(&mut self, fragment: &Fragment<'_>, now: Timestamp) -> Option<Whole> {
+    pub(crate) fn add(&mut self, fragment: &Fragment<'_>, now: Timestamp) -> Option<ReassembledPacket> {
         self.drop_oldest(|partial, _| now.since(partial.began) >= TIMEOUT);
         let Fragment {
             source,
@@ -144,17 +144,17 @@ impl Fragments {
         } = *fragment;
         let packet_key = (source, destination, protocol, identification, tunnel);
         self.count(packet_key);
-        if self.under_way.get(&packet_key).is_none() {
+        if self.incomplete.get(&packet_key).is_none() {
             self.begin(packet_key, now);
         }
-        let partial = self.under_way.get_mut(&packet_key)?;
+        let partial = self.incomplete.get_mut(&packet_key)?;
         let before = partial.bytes.len();
         let added = partial.add(fragment);
         self.bytes = (self.bytes + partial.bytes.len()).saturating_sub(before);
         match added {
             Added::Complete => {
                 let bytes = self.remove(&packet_key)?.bytes;
-                return Some(Whole {
+                return Some(ReassembledPacket {
                     source,
                     destination,
                     protocol,
@@ -162,7 +162,7 @@ impl Fragments {
                     tunnel,
                 });
             }
-            Added::Contradictory => self.lose(&packet_key),
+            Added::Contradictory => self.drop_packet(&packet_key),
             Added::Incomplete if self.bytes + bytes.len() > MAX_BYTES => {
                 self.drop_oldest(|_, buffered_bytes| buffered_bytes > MAX_BYTES);
             }
@@ -172,7 +172,7 @@ impl Fragments {
     }
 
     /// Counts a fragment for its sender, and drops the packet that has waited too long for one.
-    fn count(&mut self, packet_key: Name) {
+    fn count(&mut self, packet_key: PacketKey) {
         let sender = self
             .senders
             .entry((packet_key.0, packet_key.1))
@@ -183,17 +183,17 @@ impl Fragments {
         if let Some((earliest, number)) = sender.packets.first().copied()
             && sender.fragments.wrapping_sub(number) >= MAX_DISTANCE
         {
-            self.lose(&earliest);
+            self.drop_packet(&earliest);
         }
     }
 
-    fn begin(&mut self, packet_key: Name, now: Timestamp) {
-        if self.under_way.len() >= MAX_UNDER_WAY
-            && let Some(oldest) = self.under_way.oldest().map(|(packet_key, _)| *packet_key)
+    fn begin(&mut self, packet_key: PacketKey, now: Timestamp) {
+        if self.incomplete.len() >= MAX_INCOMPLETE
+            && let Some(oldest) = self.incomplete.oldest().map(|(packet_key, _)| *packet_key)
         {
-            self.lose(&oldest);
+            self.drop_packet(&oldest);
         }
-        self.under_way.insert(
+        self.incomplete.insert(
             packet_key,
             Partial {
                 began: now,
@@ -202,23 +202,23 @@ impl Fragments {
         );
     }
 
-    fn lose(&mut self, packet_key: &Name) {
+    fn drop_packet(&mut self, packet_key: &PacketKey) {
         self.lost += u64::from(self.remove(packet_key).is_some());
     }
 
     /// Drops the oldest packets while `is_due` returns true for the oldest one and the total
     /// buffered bytes.
     fn drop_oldest(&mut self, is_due: impl Fn(&Partial, usize) -> bool) {
-        while let Some((packet_key, partial)) = self.under_way.oldest()
+        while let Some((packet_key, partial)) = self.incomplete.oldest()
             && is_due(partial, self.bytes)
         {
             let packet_key = *packet_key;
-            self.lose(&packet_key);
+            self.drop_packet(&packet_key);
         }
     }
 
-    fn remove(&mut self, packet_key: &Name) -> Option<Partial> {
-        let partial = self.under_way.remove(packet_key)?;
+    fn remove(&mut self, packet_key: &PacketKey) -> Option<Partial> {
+        let partial = self.incomplete.remove(packet_key)?;
         self.bytes = self.bytes.saturating_sub(partial.bytes.len());
         if let Some(sender) = self.senders.get_mut(&(packet_key.0, packet_key.1)) {
             sender.packets.retain(|(known, _)| known != packet_key);

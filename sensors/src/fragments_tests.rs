@@ -58,15 +58,15 @@ fn pieces_make_the_packet_in_any_order_and_however_often_they_come() {
     for order in [[0, 1, 2, 3], [3, 2, 1, 0], [2, 0, 3, 1]] {
         let mut fragments = fragments();
         let twice = order.iter().flat_map(|index| [index, index]);
-        let wholes: Vec<Whole> = twice
+        let wholes: Vec<ReassembledPacket> = twice
             .filter_map(|index| fragments.add(&pieces[*index], NOW))
             .collect();
         assert_eq!(wholes.len(), 1, "{order:?}");
         assert_eq!((&wholes[0].bytes, wholes[0].protocol), (&bytes, 17));
         // The last fragment came again, and starts a packet that never completes.
-        assert_eq!(fragments.under_way.len(), 1);
+        assert_eq!(fragments.incomplete.len(), 1);
         fragments.add(&piece(9, 0, false, &[0; 8]), NOW.after(TIMEOUT));
-        assert_eq!((fragments.under_way.len(), fragments.bytes), (1, 8));
+        assert_eq!((fragments.incomplete.len(), fragments.bytes), (1, 8));
     }
 }
 
@@ -211,7 +211,7 @@ fn incomplete_packets_are_dropped() {
         fragments.add(&from(1, identification), NOW);
     }
     assert_eq!(
-        (fragments.under_way.len(), fragments.lost()),
+        (fragments.incomplete.len(), fragments.lost()),
         (64, 64),
         "one source has its share"
     );
@@ -219,13 +219,13 @@ fn incomplete_packets_are_dropped() {
         fragments.add(&from(source, 1), NOW);
     }
     assert_eq!(
-        (fragments.under_way.len(), fragments.senders.len()),
-        (MAX_UNDER_WAY, MAX_UNDER_WAY)
+        (fragments.incomplete.len(), fragments.senders.len()),
+        (MAX_INCOMPLETE, MAX_INCOMPLETE)
     );
     fragments.add(&from(9, 9), NOW.after(TIMEOUT));
     assert_eq!(
         (
-            fragments.under_way.len(),
+            fragments.incomplete.len(),
             fragments.senders.len(),
             fragments.bytes
         ),
@@ -247,7 +247,7 @@ fn bytes_are_bounded() {
             NOW,
         );
         assert!(fragments.bytes <= MAX_BYTES + large.len());
-        let expected_bytes = fragments.under_way.len() * large.len();
+        let expected_bytes = fragments.incomplete.len() * large.len();
         assert_eq!(fragments.bytes, expected_bytes);
     }
 }
@@ -268,13 +268,13 @@ proptest! {
                 prop_assert!(whole.bytes.len() <= 9 * UNIT + 26);
             }
             let mut buffered_bytes = 0;
-            for _ in 0..fragments.under_way.len() {
-                let Some((name, partial)) = fragments.under_way.pop_oldest() else { break };
+            for _ in 0..fragments.incomplete.len() {
+                let Some((name, partial)) = fragments.incomplete.pop_oldest() else { break };
                 buffered_bytes += partial.bytes.len();
-                fragments.under_way.insert(name, partial);
+                fragments.incomplete.insert(name, partial);
             }
             prop_assert_eq!(fragments.bytes, buffered_bytes);
-            prop_assert_eq!(waiting(&fragments), fragments.under_way.len());
+            prop_assert_eq!(waiting(&fragments), fragments.incomplete.len());
         }
     }
 }

@@ -96,14 +96,14 @@ pub fn packet(bytes: &[u8]) {
         number: 1,
     };
     let (decoded, _) = packet::decode(&frame);
-    if let Some(usual) = packet::usual(&frame) {
+    if let Some(usual) = packet::decode_usual(&frame) {
         check(
             decoded == Packet::Udp(usual),
             "the short way decodes like the general one",
         );
     }
     let mut fragments = Fragments::new(KEY);
-    put_together(&mut fragments, decoded);
+    reassemble(&mut fragments, decoded);
 }
 
 /// A classic pcap file, read at once and in two parts. Its last byte says where it is cut.
@@ -158,7 +158,7 @@ pub fn reassembly(bytes: &[u8]) {
             bytes: piece,
             tunnel: None,
         };
-        put_together(&mut fragments, Packet::Fragment(fragment));
+        reassemble(&mut fragments, Packet::Fragment(fragment));
     }
 }
 
@@ -286,7 +286,7 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
 }
 
 /// A reassembled packet may itself be a fragment in a tunnel.
-fn put_together(fragments: &mut Fragments, packet: Packet<'_>) {
+fn reassemble(fragments: &mut Fragments, packet: Packet<'_>) {
     let mut whole = match packet {
         Packet::Fragment(fragment) => fragments.add(&fragment, NOW),
         Packet::Udp(_) | Packet::Tcp(_) | Packet::Unreachable(_) => None,

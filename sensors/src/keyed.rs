@@ -27,7 +27,7 @@ impl Key {
         Self {
             first,
             second,
-            factor: fold(second ^ DENSE, DENSE ^ first.rotate_left(32)) | 1,
+            factor: fold(second ^ GOLDEN_RATIO, GOLDEN_RATIO ^ first.rotate_left(32)) | 1,
         }
     }
 
@@ -124,7 +124,7 @@ pub(crate) trait State: Copy {
 }
 
 /// The fractional part of the golden ratio. Half of its bits are ones, evenly spread.
-const DENSE: u64 = 0x9e37_79b9_7f4a_7c15;
+const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// XORs the halves of a product, so that each bit depends on all bits of both factors.
 #[inline]
@@ -176,7 +176,7 @@ impl State for Folded {
 
     #[inline]
     fn end(self) -> u64 {
-        fold(self.state ^ DENSE, self.factor)
+        fold(self.state ^ GOLDEN_RATIO, self.factor)
     }
 }
 
@@ -363,7 +363,7 @@ mod tests {
 
     /// A pseudo-random 64-bit number for each input.
     fn scattered(number: u64) -> u64 {
-        fold(number ^ DENSE, DENSE.rotate_left(17) | 1)
+        fold(number ^ GOLDEN_RATIO, GOLDEN_RATIO.rotate_left(17) | 1)
     }
 
     #[test]

@@ -7,7 +7,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use crate::fragments::{Fragment, Whole};
+use crate::fragments::{Fragment, ReassembledPacket};
 use crate::frame::{Frame, LinkType};
 use crate::streams::Segment;
 use crate::transaction::Path;
@@ -98,7 +98,7 @@ pub(crate) enum Carried<'a> {
 /// Fast path for nearly all frames: a whole UDP datagram over IPv4 without tags or options.
 /// [`decode`] gives the same result for these, and reads all others.
 #[inline(always)]
-pub(crate) fn usual<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
+pub(crate) fn decode_usual<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
     let (ether_type, ip) = match frame.link {
         LinkType::Ethernet => (12, 14),
         LinkType::LinuxCooked => (14, 16),
@@ -165,7 +165,7 @@ pub(crate) fn decode<'a>(frame: &Frame<'a>) -> (Packet<'a>, Option<Tunnel>) {
 
 /// Decodes a reassembled packet, which may be inside a tunnel or carry one. It cannot be a fragment
 /// of the same kind again.
-pub(crate) fn decode_whole(whole: &Whole) -> (Packet<'_>, Option<Tunnel>) {
+pub(crate) fn decode_whole(whole: &ReassembledPacket) -> (Packet<'_>, Option<Tunnel>) {
     open(read_whole(whole), whole.tunnel)
 }
 
@@ -204,8 +204,8 @@ fn open<'a>(
     (packet, tunnel)
 }
 
-fn read_whole(whole: &Whole) -> Option<Carried<'_>> {
-    let Whole {
+fn read_whole(whole: &ReassembledPacket) -> Option<Carried<'_>> {
+    let ReassembledPacket {
         source,
         destination,
         protocol,

@@ -276,7 +276,7 @@ fn a_tcp_segment_is_read_behind_its_options() {
 fn reassembled_packets_are_read_like_others() {
     let source = IpAddr::from([192, 0, 2, 1]);
     let destination = IpAddr::from([192, 0, 2, 2]);
-    let whole = Whole {
+    let whole = ReassembledPacket {
         source,
         destination,
         protocol: 17,
@@ -290,7 +290,7 @@ fn reassembled_packets_are_read_like_others() {
     let options = [&[17_u8, 0, 0, 0, 0, 0, 0, 0][..], &udp(b"hello")].concat();
     let source = "2001:db8::1".parse().unwrap();
     let destination = "::1".parse().unwrap();
-    let whole = Whole {
+    let whole = ReassembledPacket {
         source,
         destination,
         protocol: 60,
@@ -301,7 +301,7 @@ fn reassembled_packets_are_read_like_others() {
         super::decode_whole(&whole).0,
         expected("2001:db8::1", b"hello")
     );
-    let nested = Whole {
+    let nested = ReassembledPacket {
         protocol: 44,
         bytes: vec![17, 0, 0, 1, 0, 0, 0, 7, 1, 2],
         ..whole
@@ -309,7 +309,7 @@ fn reassembled_packets_are_read_like_others() {
     assert_eq!(super::decode_whole(&nested).0, Packet::Unreadable);
 }
 
-fn through(bytes: &[u8]) -> (Packet<'_>, Option<Tunnel>) {
+fn decode_with_tunnel(bytes: &[u8]) -> (Packet<'_>, Option<Tunnel>) {
     let original_length = u32::try_from(bytes.len()).unwrap();
     super::decode(&Frame {
         at: Timestamp::ZERO,
@@ -347,7 +347,7 @@ fn packets_in_tunnels_are_read() {
         ),
     ] {
         let inner = expected(if is_v6 { "2001:db8::1" } else { "192.0.2.1" }, b"hello");
-        let (packet, tunnel) = through(&bytes);
+        let (packet, tunnel) = decode_with_tunnel(&bytes);
         assert_eq!(packet, inner, "{bytes:?}");
         let outer = if bytes[0] >> 4 == 4 {
             IpAddr::from([192, 0, 2, 1])
@@ -356,14 +356,14 @@ fn packets_in_tunnels_are_read() {
         };
         assert_eq!(tunnel.unwrap().source, outer);
     }
-    assert_eq!(through(&four), (expected("192.0.2.1", b"hello"), None));
+    assert_eq!(decode_with_tunnel(&four), (expected("192.0.2.1", b"hello"), None));
 }
 
 #[test]
 fn a_tunnel_that_is_too_deep_or_broken_is_not_read() {
     let four = ipv4(17, [0, 0], &udp(b"hello"));
     let deep = (0..4).fold(four.clone(), |inner, _| ipv4(4, [0, 0], &inner));
-    assert_eq!(through(&deep).0, Packet::OtherIp);
+    assert_eq!(decode_with_tunnel(&deep).0, Packet::OtherIp);
     let gre = |head: &[u8]| ipv4(47, [0, 0], &[head, &four].concat());
     for (bytes, packet) in [
         (gre(&[0, 1, 8, 0]), Packet::OtherIp),
@@ -374,7 +374,7 @@ fn a_tunnel_that_is_too_deep_or_broken_is_not_read() {
         (ipv4(41, [0, 0], &four), Packet::Unreadable),
         (ipv4(4, [0, 0], &ipv4(1, [0, 0], &four)), Packet::OtherIp),
     ] {
-        assert_eq!(through(&bytes).0, packet, "{bytes:?}");
+        assert_eq!(decode_with_tunnel(&bytes).0, packet, "{bytes:?}");
     }
 }
 
@@ -390,24 +390,24 @@ fn a_segment_of_a_tunnel_says_so_and_fragments_keep_theirs() {
         ]
         .concat(),
     );
-    let Packet::Tcp(plain) = through(&tcp).0 else {
+    let Packet::Tcp(plain) = decode_with_tunnel(&tcp).0 else {
         panic!("no segment")
     };
     let tunnelled_bytes = ipv4(4, [0, 0], &tcp);
-    let Packet::Tcp(tunnelled) = through(&tunnelled_bytes).0 else {
+    let Packet::Tcp(tunnelled) = decode_with_tunnel(&tunnelled_bytes).0 else {
         panic!("no segment")
     };
     assert!(!plain.is_tunnelled && tunnelled.is_tunnelled);
     // A fragment in a tunnel, then a fragmented tunnel packet that contains a fragment.
     let piece = ipv4(17, [0x20, 0], b"in pieces");
     let bytes = ipv4(4, [0, 0], &piece);
-    let (Packet::Fragment(fragment), tunnel) = through(&bytes) else {
+    let (Packet::Fragment(fragment), tunnel) = decode_with_tunnel(&bytes) else {
         panic!("no fragment")
     };
     assert!(tunnel.is_some() && fragment.tunnel == tunnel);
     let source = IpAddr::from([192, 0, 2, 1]);
     let destination = IpAddr::from([192, 0, 2, 2]);
-    let whole = Whole {
+    let whole = ReassembledPacket {
         source,
         destination,
         protocol: 4,
@@ -422,7 +422,7 @@ fn a_segment_of_a_tunnel_says_so_and_fragments_keep_theirs() {
     let mut tunnel = None;
     for is_open in [true, true, true, false] {
         let bytes = ipv4(17, [0x20, 0], b"again");
-        let whole = Whole {
+        let whole = ReassembledPacket {
             source,
             destination,
             protocol: 4,
@@ -485,7 +485,7 @@ proptest::proptest! {
         let link = LinkType::from_number([0, 1, 12, 101, 113, 276, 229, 105][number]);
         let bytes = [start, rest].concat();
         std::hint::black_box(decode_bytes(link, &bytes));
-        std::hint::black_box(through(&ipv4([4, 41, 47][number % 3], [0, 0], &bytes)));
+        std::hint::black_box(decode_with_tunnel(&ipv4([4, 41, 47][number % 3], [0, 0], &bytes)));
     }
 }
 
@@ -507,7 +507,7 @@ proptest::proptest! {
         }
         let bytes = &bytes[..bytes.len() - 2 * cut];
         let frame = Frame { at: log_format::time::Timestamp::ZERO, link, bytes, original_length: 0, number: 1 };
-        match usual(&frame) {
+        match decode_usual(&frame) {
             Some(datagram) => proptest::prop_assert_eq!(decode(&frame), (Packet::Udp(datagram), None)),
             None => proptest::prop_assert!(!edits.is_empty() || cut > 6),
         }

@@ -32,7 +32,7 @@ pub struct PcapFile {
     /// file.
     records: Option<Records<File>>,
     /// Packets that libpcap has read.
-    passed: u64,
+    read_by_libpcap: u64,
     path: PathBuf,
     link: LinkType,
     count: u64,
@@ -58,7 +58,7 @@ impl PcapFile {
         Ok(Self {
             capture,
             records,
-            passed: 0,
+            read_by_libpcap: 0,
             path: name.to_owned(),
             link,
             count: 0,
@@ -91,12 +91,12 @@ impl PcapFile {
         }
         // libpcap cannot seek, so it has to read all records before the unusual one.
         let skipped =
-            (self.passed..self.count).try_for_each(|_| self.capture.next_packet().map(drop));
-        self.passed = self.count;
+            (self.read_by_libpcap..self.count).try_for_each(|_| self.capture.next_packet().map(drop));
+        self.read_by_libpcap = self.count;
         match skipped.and_then(|()| self.capture.next_packet()) {
             Ok(packet) => {
                 self.count = number;
-                self.passed = number;
+                self.read_by_libpcap = number;
                 Some(Ok(frame(&packet, self.link, number)))
             }
             Err(pcap::Error::NoMorePackets) => None,

@@ -64,7 +64,7 @@ fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
             (Some(Ok(frame)), Some(Ok(expected))) => assert_eq!(frame, expected),
             (end, expected) => {
                 assert_eq!(format!("{end:?}"), format!("{expected:?}"));
-                return (with_fast_reader.count, with_fast_reader.passed);
+                return (with_fast_reader.count, with_fast_reader.read_by_libpcap);
             }
         }
     }

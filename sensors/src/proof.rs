@@ -73,7 +73,7 @@ pub(crate) enum Echo {
 
 /// A nonce that a victim has sent.
 #[derive(Clone, Copy)]
-struct Given {
+struct SentNonce {
     /// The nonce's hash.
     nonce: u64,
     by: Subject,
@@ -82,8 +82,8 @@ struct Given {
 
 /// The latest nonces of the victims.
 struct LatestNonces {
-    by_nonce: Paged<Option<Given>, 128>,
-    by_victim: Paged<Option<Given>, 128>,
+    by_nonce: Paged<Option<SentNonce>, 128>,
+    by_victim: Paged<Option<SentNonce>, 128>,
 }
 
 impl LatestNonces {
@@ -99,8 +99,8 @@ impl LatestNonces {
     /// before this packet or, for a retransmission, after it. Only our own systems are compared
     /// with each other: an attacker could repeat its nonce in a challenge of its own, to make the
     /// nonce useless as proof.
-    fn is_shared(&mut self, sent_nonce: Given, is_ours: bool) -> bool {
-        let Given { nonce, by, to } = sent_nonce;
+    fn is_shared(&mut self, sent_nonce: SentNonce, is_ours: bool) -> bool {
+        let SentNonce { nonce, by, to } = sent_nonce;
         let same_nonce_before = self
             .by_nonce
             .get_mut(index(nonce))
@@ -240,7 +240,7 @@ impl NonceEcho {
         let nonce = self.nonce_hash(nonce);
         self.note(self.pair_hash(to, by, nonce));
         self.current.sent.set(nonce);
-        let sent_nonce = Given {
+        let sent_nonce = SentNonce {
             nonce,
             by: Subject::of(by),
             to: Subject::of(to),
@@ -309,7 +309,7 @@ impl NonceEcho {
         self.rotate(now);
         let hash = self.tag_hash(to, by, tag);
         let is_predictable =
-            is_checksum(tag) || (origin == TagOrigin::Refused && self.is_of_others(hash, by, tag));
+            is_checksum(tag) || (origin == TagOrigin::Refused && self.record_refusal_tag(hash, by, tag));
         self.note(
             if is_predictable {
                 TagOrigin::Predictable
@@ -321,7 +321,7 @@ impl NonceEcho {
     }
 
     /// Notes the tag of a refusal. Returns whether another source was sent it before this one.
-    fn is_of_others(&mut self, hash: u64, by: IpAddr, tag: &[u8]) -> bool {
+    fn record_refusal_tag(&mut self, hash: u64, by: IpAddr, tag: &[u8]) -> bool {
         let tag_key = self
             .key
             .seal(Purpose::SharedNonce)
@@ -449,7 +449,7 @@ impl NonceEcho {
 }
 
 /// Whether a tag repeats one of these fields of the request, or a part of it.
-pub(crate) fn tag_follows(tag: &[u8], fields: [&[u8]; 3]) -> bool {
+pub(crate) fn is_tag_derived_from(tag: &[u8], fields: [&[u8]; 3]) -> bool {
     let is_in = |part: &[u8], whole: &[u8]| {
         part == whole || (part.len() >= MIN_REPEATED && contains(whole, part))
     };
@@ -462,7 +462,7 @@ pub(crate) fn tag_follows(tag: &[u8], fields: [&[u8]; 3]) -> bool {
 /// not count: a guesser could choose fields that void the proof against it, such as the time in the
 /// nonce.
 #[inline]
-pub(crate) fn nonce_follows(nonce: &[u8], fields: [&[u8]; 2]) -> bool {
+pub(crate) fn is_nonce_derived_from(nonce: &[u8], fields: [&[u8]; 2]) -> bool {
     fields.into_iter().any(|field| {
         if nonce.len() <= field.len() {
             nonce.len() >= MIN_REPEATED && contains(field, nonce)
@@ -699,11 +699,11 @@ mod tests {
     fn what_repeats_the_request_follows_from_it() {
         let fields = [&b"z9hG4bK-77ab01"[..], b"c4ll@host", b"t1"];
         for tag in ["z9hG4bK-77ab01", "77ab01", "x-c4ll@host", "t1"] {
-            assert!(tag_follows(tag.as_bytes(), fields), "{tag}");
+            assert!(is_tag_derived_from(tag.as_bytes(), fields), "{tag}");
         }
-        assert!(!tag_follows(b"as3ft1b91", fields));
+        assert!(!is_tag_derived_from(b"as3ft1b91", fields));
         let with_call = |nonce: &str, call: &str| {
-            nonce_follows(nonce.as_bytes(), [b"z9hG4bK-77ab01", call.as_bytes()])
+            is_nonce_derived_from(nonce.as_bytes(), [b"z9hG4bK-77ab01", call.as_bytes()])
         };
         assert!(with_call("77ab01", "c") && with_call("n-c4ll@host", "c4ll@host"));
         assert!(

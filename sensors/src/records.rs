@@ -30,7 +30,7 @@ pub(crate) struct Records<R> {
     /// Nanoseconds in a unit of a record's fraction of a second.
     unit: u64,
     /// The maximum length of a packet in bytes.
-    longest: usize,
+    max_packet_length: usize,
 }
 
 /// The result of reading the next record.
@@ -69,7 +69,7 @@ impl<R: Read> Records<R> {
             block: vec![0; BLOCK].into(),
             unread: 0..0,
             unit,
-            longest: max_packet_length,
+            max_packet_length,
         })
     }
 
@@ -98,7 +98,7 @@ impl<R: Read> Records<R> {
         let captured = captured as usize;
         let nanos = u64::from(fraction) * self.unit;
         // Releases of libpcap differ in whether these numbers have a sign.
-        if self.longest < captured || i32::try_from(seconds).is_err() || nanos >= SECOND {
+        if self.max_packet_length < captured || i32::try_from(seconds).is_err() || nanos >= SECOND {
             return None;
         }
         let length = RECORD_HEADER + captured;

@@ -468,13 +468,13 @@ impl Streams {
                 } else {
                     side
                 };
-                self.unsettled_insert(ends, self.picked_up(ends, client));
+                self.unsettled_insert(ends, self.new_connection(ends, client));
             }
         }
     }
 
     fn opened(&self, ends: &Ends, half_open: HalfOpen) -> Connection {
-        let mut connection = self.picked_up(ends, half_open.client);
+        let mut connection = self.new_connection(ends, half_open.client);
         // The client chooses its own port, so only the server's identifies the service.
         let server = if half_open.client == Side::Low {
             ends.1
@@ -500,7 +500,7 @@ impl Streams {
         connection
     }
 
-    fn picked_up(&self, ends: &Ends, client: Side) -> Connection {
+    fn new_connection(&self, ends: &Ends, client: Side) -> Connection {
         let half = || Half {
             framer: Framer::new(self.service(ends), false),
             ..Half::default()

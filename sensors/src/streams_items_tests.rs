@@ -5,10 +5,10 @@ use proptest::prelude::*;
 use super::*;
 
 const PHONE: (IpAddr, u16) = (IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1)), 40_000);
-const ASKS: &[u8] =
+const UPGRADE_REQUEST: &[u8] =
     b"GET /ws HTTP/1.1\r\nHost: pbx\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
     Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: sip\r\n\r\n";
-const GRANTS: &[u8] =
+const UPGRADE_RESPONSE: &[u8] =
     b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
     Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\nSec-WebSocket-Protocol: sip\r\n\r\n";
 
@@ -124,8 +124,8 @@ const CHALLENGE: &[u8] = b"SIP/2.0 401 Unauthorized\r\nContent-Length: 0\r\n\r\n
 fn sip_over_websocket_is_read_in_both_directions_on_any_port() {
     for port in [5_060, 8_088] {
         let mut talk = Talk::new(port);
-        assert_eq!(talk.say(Client, ASKS), []);
-        assert_eq!(talk.say(Server, &[GRANTS, &[0x89, 0]].concat()), []);
+        assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
+        assert_eq!(talk.say(Server, &[UPGRADE_RESPONSE, &[0x89, 0]].concat()), []);
         let twice = [
             frame(REGISTER),
             vec![0x8a, 0x80, 1, 2, 3, 4],
@@ -178,15 +178,15 @@ fn a_refused_upgrade_is_reported_and_may_be_repeated() {
         let status = refusal[9..12].parse().unwrap();
         let refusal = format!("{refusal}Content-Length: 4\r\n\r\nnope");
         let mut talk = Talk::new(5_060);
-        assert_eq!(talk.say(Client, ASKS), []);
+        assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
         let refused = StreamItem::UpgradeRefused {
             status,
             is_proven: true,
         };
         assert_eq!(talk.say(Server, refusal.as_bytes()), [refused]);
-        assert_eq!(talk.say(Client, ASKS), []);
+        assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
         assert_eq!(
-            talk.say(Server, &[b"HTTP/1.1 100 Continue\r\n\r\n", GRANTS].concat()),
+            talk.say(Server, &[b"HTTP/1.1 100 Continue\r\n\r\n", UPGRADE_RESPONSE].concat()),
             []
         );
         assert_eq!(
@@ -199,7 +199,7 @@ fn a_refused_upgrade_is_reported_and_may_be_repeated() {
 #[test]
 fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
     let long = [b"x".repeat(5_000), b"\r\n".to_vec()].concat();
-    let other = String::from_utf8(ASKS.to_vec())
+    let other = String::from_utf8(UPGRADE_REQUEST.to_vec())
         .unwrap()
         .replace("Protocol: sip", "Protocol: chat");
     for (bytes, line) in [
@@ -340,8 +340,8 @@ fn piece() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         Just(REGISTER.to_vec()),
         Just(CHALLENGE.to_vec()),
-        Just(ASKS.to_vec()),
-        Just(GRANTS.to_vec()),
+        Just(UPGRADE_REQUEST.to_vec()),
+        Just(UPGRADE_RESPONSE.to_vec()),
         Just(frame(REGISTER)),
         Just(record(22, 1, 100)),
         Just(b"\r\n".to_vec()),

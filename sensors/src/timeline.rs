@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 
 /// Frames from several queues or devices may arrive out of order by this much. A larger step back
 /// means that the clock was changed.
-const REORDERED: Duration = Duration::from_secs(1);
+const MAX_REORDERING: Duration = Duration::from_secs(1);
 
 /// Converts the frames' times into increasing ones. When the clock is set back, the time stands
 /// still for one frame and continues from there. So windows neither freeze for an hour nor lose
@@ -15,17 +15,17 @@ const REORDERED: Duration = Duration::from_secs(1);
 pub(crate) struct Timeline {
     now: Timestamp,
     /// The latest time of the frames' clock since it was last set back.
-    shown: Option<Timestamp>,
+    last_frame_time: Option<Timestamp>,
 }
 
 impl Timeline {
     /// The engine's time for a frame with this timestamp.
     #[inline]
     pub(crate) fn advance(&mut self, at: Timestamp) -> Timestamp {
-        match self.shown {
+        match self.last_frame_time {
             None => {
                 self.now = at;
-                self.shown = Some(at);
+                self.last_frame_time = Some(at);
             }
             Some(last_frame_time) if at >= last_frame_time => {
                 // In nanoseconds, since a `Duration` costs a division for each frame.
@@ -34,9 +34,9 @@ impl Timeline {
                         .nanos()
                         .saturating_add(at.nanos() - last_frame_time.nanos()),
                 );
-                self.shown = Some(at);
+                self.last_frame_time = Some(at);
             }
-            Some(last_frame_time) if last_frame_time.since(at) > REORDERED => self.shown = Some(at),
+            Some(last_frame_time) if last_frame_time.since(at) > MAX_REORDERING => self.last_frame_time = Some(at),
             Some(_) => {}
         }
         self.now
@@ -49,14 +49,14 @@ impl Timeline {
 
     /// Converts a time of the engine, at or after the last frame, to the frames' clock.
     pub(crate) fn frame_time(&self, now: Timestamp) -> Timestamp {
-        self.shown.map_or(now, |last_frame_time| {
+        self.last_frame_time.map_or(now, |last_frame_time| {
             last_frame_time.after(now.since(self.now))
         })
     }
 
     /// The engine's time between frames, when the frames' clock shows `at`.
     pub(crate) fn at(&self, at: Timestamp) -> Timestamp {
-        self.shown.map_or(at, |last_frame_time| {
+        self.last_frame_time.map_or(at, |last_frame_time| {
             self.now.after(at.since(last_frame_time))
         })
     }

@@ -77,7 +77,7 @@ pub(crate) struct Transactions {
 /// Requests with the same time to live.
 struct Waiting {
     table: Table<u64, Option<Transaction>, Hashed>,
-    lasts: Duration,
+    time_to_live: Duration,
     expired: u64,
     /// A bit for each kind of request that was added since the table was last empty. Few OPTIONS
     /// have credentials, so their responses seldom need a lookup.
@@ -161,7 +161,7 @@ impl Transactions {
             if (is_waiting || is_registered)
                 && (!is_same_account || earlier_attempt.masking == Masking::SameBranch)
             {
-                attempt = attempt.beside(&earlier_attempt, secret);
+                attempt = attempt.merged_with(&earlier_attempt, secret);
             }
             pending = earlier.pending.saturating_add(1);
         }
@@ -203,7 +203,7 @@ impl Transactions {
     }
 
     /// Records a provisional response to a call. Servers send it only after authentication.
-    pub(crate) fn tried(&mut self, path: Path, response: Request<'_, '_>) {
+    pub(crate) fn record_provisional(&mut self, path: Path, response: Request<'_, '_>) {
         let key = self.transaction(path, AttackKind::Invite, response);
         if let Some(transaction) = self.get(key) {
             transaction.attempt.is_watched = false;
@@ -315,7 +315,7 @@ impl Transactions {
             let Some((_, Some(oldest))) = waiting.table.oldest() else {
                 break;
             };
-            if now.since(oldest.started) < waiting.lasts {
+            if now.since(oldest.started) < waiting.time_to_live {
                 break;
             }
             if !oldest.has_response {
@@ -364,7 +364,7 @@ impl Waiting {
     fn new(capacity: usize, time_to_live: Duration) -> Self {
         Self {
             table: Table::new(capacity, Hashed),
-            lasts: time_to_live,
+            time_to_live,
             expired: 0,
             kinds: 0,
         }

@@ -108,7 +108,7 @@ pub(crate) struct Deframer {
     frame: Option<Frame>,
     message: Vec<u8>,
     /// A message has begun and is incomplete.
-    is_under_way: bool,
+    is_in_message: bool,
     /// The message is compressed and ignored. No SIP server asks for compression.
     is_compressed: bool,
     is_over: bool,
@@ -214,8 +214,8 @@ impl Deframer {
         };
         let is_compressed = first & 0x40 != 0;
         let is_allowed = match frame.opcode {
-            0 => self.is_under_way && !is_compressed,
-            1 | 2 => !self.is_under_way,
+            0 => self.is_in_message && !is_compressed,
+            1 | 2 => !self.is_in_message,
             8..=10 => frame.is_final && length <= MAX_CONTROL && !is_compressed,
             _ => false,
         };
@@ -223,7 +223,7 @@ impl Deframer {
             return None;
         }
         if matches!(frame.opcode, 1 | 2) {
-            self.is_under_way = true;
+            self.is_in_message = true;
             self.is_compressed = is_compressed;
         }
         Some(frame)
@@ -264,7 +264,7 @@ impl Deframer {
         if frame.is_control() || !frame.is_final {
             return None;
         }
-        self.is_under_way = false;
+        self.is_in_message = false;
         let message = std::mem::take(&mut self.message);
         (!self.is_compressed && !message.is_empty()).then_some(Step::Message(message))
     }

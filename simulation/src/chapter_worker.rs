@@ -33,13 +33,13 @@ pub(crate) enum ChapterOrder {
 
 /// The disk of another host, if it can be reached.
 #[derive(Clone)]
-pub(crate) struct Other {
+pub(crate) struct PeerDisk {
     pub(crate) host: HostId,
     pub(crate) disk: MemoryDisk,
     pub(crate) data: PathBuf,
 }
 
-impl RepairSource for Other {
+impl RepairSource for PeerDisk {
     fn host(&self) -> HostId {
         self.host
     }
@@ -86,7 +86,7 @@ pub(crate) struct ChapterWorker {
     /// The data that a fetch has received so far.
     fetcher: Fetcher,
     /// The host that provides chapters.
-    other: Option<Other>,
+    other: Option<PeerDisk>,
     /// Hosts that could not provide the chapters, so that the next host is asked.
     refused: BTreeSet<HostId>,
 }
@@ -150,7 +150,7 @@ impl ChapterWorker {
     }
 
     /// Sets the host that provides chapters; `None` if it cannot be reached.
-    pub(crate) fn meet(&mut self, other: Option<Other>) {
+    pub(crate) fn set_provider(&mut self, other: Option<PeerDisk>) {
         self.other = other;
     }
 

@@ -34,7 +34,7 @@ pub(crate) const CHANGES_OF_A_WRITE: u64 = 8;
 /// Number of disk changes in fetching a chapter.
 pub(crate) const CHANGES_OF_A_FETCH: u64 = 32;
 /// Maximum number of repairs of one log in a row. Only one place is damaged.
-const MOST_REPAIRS: usize = 8;
+const MAX_REPAIRS: usize = 8;
 /// Size of a file header, and alignment of batches.
 const BLOCK: usize = 4_096;
 
@@ -316,7 +316,7 @@ impl Drive {
             (wal, Restored::empty(self.members.clone()))
         } else {
             let (wal, recovered) = Wal::open(disk, &self.data, setup)?;
-            self.look_at_end()?;
+            self.check_clean_end()?;
             (wal, Restored::from(recovered))
         };
         let reader = wal.reader();
@@ -326,7 +326,7 @@ impl Drive {
         self.retire = (LogIndex::default(), LogIndex::default());
         self.retired_below = LogIndex::default();
         let before = self.held;
-        self.note_held();
+        self.record_durable_state();
         if !before.is_kept_by(&self.held) {
             return Err(BootError::Forgot {
                 before: Box::new(before),
@@ -343,7 +343,7 @@ impl Drive {
 
     /// Checks that the log ends cleanly after it was opened: the rest of a torn batch must be
     /// removed before new data is written.
-    fn look_at_end(&self) -> Result<(), BootError> {
+    fn check_clean_end(&self) -> Result<(), BootError> {
         match self.view(|view| view.ending().clone())? {
             Ending::Clean => Ok(()),
             Ending::Torn(_) | Ending::Corrupt(_) | Ending::Suspect(_) => Err(BootError::Unclean),
@@ -421,7 +421,7 @@ impl Drive {
         self.retired_below = retire(wal, self.retire.0, self.retire.1, self.retired_below)?;
         let (number, then) = gathered.into_released();
         self.durable = self.durable.max(number);
-        self.note_held();
+        self.record_durable_state();
         let messages = then
             .into_iter()
             .map(|(to, message)| (to, PeerMessage::Raft(message)));
@@ -459,7 +459,7 @@ impl Drive {
     /// Repairs a damaged log with entries of other hosts, which `fetch` returns host by host.
     /// Returns whether the log can be opened now.
     pub(crate) fn repair(&self, fetch: impl Fn(LogIndex, LogIndex) -> Vec<Vec<LogEntry>>) -> bool {
-        for _ in 0..MOST_REPAIRS {
+        for _ in 0..MAX_REPAIRS {
             let order = match repair::find(&self.disk, &self.data, &self.identity) {
                 Ok(Some(order)) => order,
                 Ok(None) => return true,
@@ -487,7 +487,7 @@ impl Drive {
         };
         if wal.durable_hard_state() != self.hard_state {
             write_hard_state(wal, self.hard_state)?;
-            self.note_held();
+            self.record_durable_state();
         }
         Ok(())
     }
@@ -512,7 +512,7 @@ impl Drive {
         self.retire.0
     }
 
-    fn note_held(&mut self) {
+    fn record_durable_state(&mut self) {
         if let Some(wal) = &self.wal {
             self.held = Held {
                 hard_state: wal.durable_hard_state(),

@@ -40,17 +40,17 @@ const USUAL_CHAPTER: u64 = 16_384;
 const USUAL_KEPT: u64 = 100_000;
 /// The upper limit for a small number of kept log entries. With so few, lagging hosts must fetch
 /// chapters.
-const MOST_KEPT: u64 = 48;
+const MAX_KEPT: u64 = 48;
 /// Maximum error of wall clocks.
-const MOST_SKEW: Duration = Duration::from_secs(600);
+const MAX_SKEW: Duration = Duration::from_secs(600);
 /// Maximum pause of a process.
-const MOST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// Maximum downtime of a process, and maximum time of a blocked connection.
-const MOST_DOWN: Duration = Duration::from_secs(20);
+const MAX_DOWNTIME: Duration = Duration::from_secs(20);
 /// Maximum sync time of a disk without faults.
 const QUICK_SYNC: Duration = Duration::from_millis(3);
 /// Maximum stall of a disk, long enough for elections.
-const MOST_STALL: Duration = Duration::from_secs(6);
+const MAX_STALL: Duration = Duration::from_secs(6);
 /// Number of disk changes in a write, including those that start a new file.
 const CHANGES_OF_A_WRITE: u64 = 8;
 
@@ -275,7 +275,7 @@ impl Faults {
                 AuthFailuresCounted::MAX_DELTAS as u64,
                 4,
             ),
-            keep_entries: value_for(Class::ShortLog, prng.below(MOST_KEPT), USUAL_KEPT),
+            keep_entries: value_for(Class::ShortLog, prng.below(MAX_KEPT), USUAL_KEPT),
             has_ended: false,
             prng,
             drawn,
@@ -352,7 +352,7 @@ impl Faults {
         let stalls = self.prng.chance_per_mille(10);
         let max_time = match (slow, stalls && self.is_on(Class::Stall)) {
             _ if self.has_ended => QUICK_SYNC,
-            (_, true) => MOST_STALL,
+            (_, true) => MAX_STALL,
             (true, false) => self.sync,
             (false, false) => QUICK_SYNC,
         };
@@ -388,7 +388,7 @@ impl Faults {
 }
 
 fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut Prng) -> Fault {
-    let down = Duration::from_millis(20) + prng.up_to(MOST_DOWN);
+    let down = Duration::from_millis(20) + prng.up_to(MAX_DOWNTIME);
     let end = if prng.chance_per_mille(500) {
         End::PowerCut
     } else {
@@ -432,12 +432,12 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
         Class::Clog => Fault::Clog {
             from: host,
             to: other,
-            time: prng.up_to(MOST_DOWN),
+            time: prng.up_to(MAX_DOWNTIME),
         },
         Class::Reset => Fault::Reset { one: host, other },
         Class::Pause => Fault::Pause {
             host,
-            time: prng.up_to(MOST_PAUSE),
+            time: prng.up_to(MAX_PAUSE),
         },
         Class::SetClock => Fault::SetClock {
             host,
@@ -469,7 +469,7 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
             }
         }
         Class::SilentLeader => Fault::SilentLeader {
-            time: prng.between(MOST_STALL / 3, MOST_STALL),
+            time: prng.between(MAX_STALL / 3, MAX_STALL),
         },
         Class::Crash
         | Class::FiveHosts
@@ -516,8 +516,8 @@ fn disk_fault(prng: &mut Prng) -> DiskFault {
 }
 
 fn skew(prng: &mut Prng) -> Skew {
-    let min_offset = Skew::NO_OFFSET - MOST_SKEW;
-    let max_offset = Skew::NO_OFFSET + MOST_SKEW;
+    let min_offset = Skew::NO_OFFSET - MAX_SKEW;
+    let max_offset = Skew::NO_OFFSET + MAX_SKEW;
     Skew {
         drift: prng.below(2 * Skew::NO_DRIFT),
         offset: prng.between(min_offset, max_offset),

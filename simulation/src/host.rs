@@ -147,7 +147,7 @@ struct Process {
     inbox: Vec<Input>,
     ticks: u32,
     unreachable: BTreeSet<HostId>,
-    told: u64,
+    reported_durable: u64,
     iteration: IterationState,
     ending: Option<Ending>,
     /// The kernel's blocks from the log, updated by single changes.
@@ -298,7 +298,7 @@ impl Host {
             inbox: Vec::new(),
             ticks: 0,
             unreachable: BTreeSet::new(),
-            told: 0,
+            reported_durable: 0,
             iteration: IterationState::Idle,
             ending: None,
             kernel,
@@ -417,8 +417,8 @@ impl Host {
         process.iteration = IterationState::Idle;
         let mut inputs = Vec::new();
         // The writer's progress comes before the answers of peers that depend on it.
-        if process.told < durable {
-            process.told = durable;
+        if process.reported_durable < durable {
+            process.reported_durable = durable;
             inputs.push(Input::Persisted { number: durable });
         }
         inputs.append(&mut process.inbox);

@@ -14,7 +14,7 @@ use simulation::sequences::{Check, Exemption, Stored, draw, judge, shrink};
 use crate::{Arguments, commit};
 
 /// How many failed seeds of one check are shortened and printed.
-const MOST_SHOWN: u64 = 8;
+const MAX_SHOWN: u64 = 8;
 
 /// Results of the seeds so far.
 #[derive(Default)]
@@ -83,7 +83,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
             .entry(check)
             .and_modify(|seeds| *seeds += 1)
             .or_insert(1)
-            > MOST_SHOWN
+            > MAX_SHOWN
         {
             continue;
         }

@@ -9,7 +9,7 @@ use node::seal::fetch::{RepairSource, file_part};
 use node::seal::repair::RepairSources;
 
 /// Maximum size of a response: more than most files of a run, and less than some.
-const AT_ONCE: usize = 8 << 10;
+const MAX_RESPONSE_BYTES: usize = 8 << 10;
 
 /// A running host and its disk.
 #[derive(Debug, Clone)]
@@ -49,6 +49,6 @@ impl RepairSource for Running {
             host: *host,
             reason,
         };
-        file_part(&*disk, data.as_path(), chapter, name, offset, AT_ONCE).map_err(refused)
+        file_part(&*disk, data.as_path(), chapter, name, offset, MAX_RESPONSE_BYTES).map_err(refused)
     }
 }

@@ -10,10 +10,10 @@ use crate::prng::Prng;
 /// Alignment of writes to the log and the spool.
 const BLOCK: usize = 4_096;
 /// Maximum number of failed reads of an unreadable sector.
-const MOST_ATTEMPTS: u64 = 3;
+const MAX_FAILED_READS: u64 = 3;
 
 /// Number of sectors that count as recently written.
-const RECENT: usize = 24;
+const RECENT_SECTORS: usize = 24;
 
 /// The folder with the damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl Spoil {
             (begin..end).contains(&(sector * SECTOR)) && bytes.iter().any(|byte| *byte != 0)
         });
         let written: Vec<usize> = written.map(|(sector, _)| sector).collect();
-        let tail = written.len().saturating_sub(RECENT);
+        let tail = written.len().saturating_sub(RECENT_SECTORS);
         let recent = recent.and_then(|_| written.get(tail..)).unwrap_or(&written);
         let Some(sector) = prng.pick(recent) else {
             return false;
@@ -126,7 +126,7 @@ impl Spoil {
             },
             Kind::Lose => Defect::Lost,
             Kind::Unreadable => {
-                let times = 1 + u32::try_from(prng.below(MOST_ATTEMPTS)).unwrap_or(0);
+                let times = 1 + u32::try_from(prng.below(MAX_FAILED_READS)).unwrap_or(0);
                 Defect::Unreadable { times }
             }
         }

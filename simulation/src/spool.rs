@@ -12,7 +12,7 @@ use log_format::spool::{Spool, SpoolError, SpoolOptions, SpoolRecord, SpoolSetup
 use log_format::time::Timestamp;
 use log_format::wal::{FileStamp, WalIdentity};
 use node::spool_worker::{SpoolOrder, SpoolWorker};
-use node::{Spooled, given_before};
+use node::{Spooled, sequence_before_start};
 
 use crate::prng::Prng;
 
@@ -39,7 +39,7 @@ pub(crate) struct Finished {
 /// The spool of a host, and the queued orders.
 #[derive(Default)]
 pub(crate) struct SpoolThread {
-    keeper: Option<SpoolWorker<MemoryDisk>>,
+    worker: Option<SpoolWorker<MemoryDisk>>,
     queue: VecDeque<SpoolOrder>,
     in_flight: Option<Vec<SpoolOrder>>,
 }
@@ -63,7 +63,7 @@ impl SpoolThread {
             file_bytes: FILE_BYTES,
             bound_bytes,
         };
-        let given_upto = given_before(start);
+        let given_upto = sequence_before_start(start);
         let limits = SpaceLimits::NONE;
         let setup = SpoolSetup {
             identity,
@@ -73,7 +73,7 @@ impl SpoolThread {
             stamps: Box::new(stamps),
         };
         let (spool, found) = Spool::open(Arc::new(disk.clone()), data, setup)?;
-        self.keeper = Some(SpoolWorker::new(spool));
+        self.worker = Some(SpoolWorker::new(spool));
         Ok(found.last)
     }
 
@@ -107,7 +107,7 @@ impl SpoolThread {
         let mut reports = Vec::new();
         let mut durable = Vec::new();
         let mut refused = Vec::new();
-        let (Some(keeper), Some(orders)) = (&mut self.keeper, self.in_flight.take()) else {
+        let (Some(keeper), Some(orders)) = (&mut self.worker, self.in_flight.take()) else {
             return Finished {
                 told: reports,
                 durable,
@@ -139,7 +139,7 @@ impl SpoolThread {
     /// Prepares spare files. Errors there do not affect the spool.
     pub(crate) fn prepare_spare(&mut self) {
         if self.in_flight.is_none()
-            && let Some(keeper) = self.keeper.as_mut()
+            && let Some(keeper) = self.worker.as_mut()
         {
             for _ in 0..SPARE_STEPS {
                 let _ = keeper.prepare_spare();
@@ -151,7 +151,7 @@ impl SpoolThread {
     /// without a report.
     pub(crate) fn end(&mut self) {
         let _ = self.finish();
-        self.keeper = None;
+        self.worker = None;
         self.queue.clear();
     }
 }

@@ -13,7 +13,7 @@ const REGRESSIONS_IN_CI: usize = 4;
 /// Number of seeds within which a planted defect must be found.
 const MAX_SEEDS_TO_FIND: u64 = 60;
 
-fn hold(seed: u64) -> Report {
+fn run_or_panic(seed: u64) -> Report {
     match run(seed, Planted::Nothing, None) {
         Ok(report) => report,
         Err(failure) => {
@@ -39,12 +39,12 @@ fn the_seeds_that_failed_last_hold() {
         .into_iter()
         .rev()
         .take(REGRESSIONS_IN_CI);
-    assert_eq!(last.map(hold).count(), REGRESSIONS_IN_CI);
+    assert_eq!(last.map(run_or_panic).count(), REGRESSIONS_IN_CI);
 }
 
 #[test]
 fn clusters_hold_through_faults_and_come_to_rest() {
-    let reports: Vec<Report> = (1_000..1_020).map(hold).collect();
+    let reports: Vec<Report> = (1_000..1_020).map(run_or_panic).collect();
     let sum = |counter: fn(&Counters) -> u64| {
         reports
             .iter()
@@ -64,8 +64,8 @@ fn clusters_hold_through_faults_and_come_to_rest() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let reports: Vec<Report> = (15..=16).map(hold).collect();
-    assert_eq!(reports, (15..=16).map(hold).collect::<Vec<_>>());
+    let reports: Vec<Report> = (15..=16).map(run_or_panic).collect();
+    assert_eq!(reports, (15..=16).map(run_or_panic).collect::<Vec<_>>());
     let mut hashes: Vec<u64> = reports.iter().map(|report| report.trace_hash).collect();
     hashes.sort_unstable();
     hashes.dedup();

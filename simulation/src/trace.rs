@@ -9,7 +9,7 @@ use log_format::ids::HostId;
 use projections::decide::ComputeCommand;
 
 /// Number of kept lines, enough to see how a failure came about.
-const KEPT: usize = 40;
+const KEPT_LINES: usize = 40;
 /// FNV-1a, 64 bits.
 const FNV_OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
 const FNV_PRIME: u64 = 0x0100_0000_01b3;
@@ -26,7 +26,7 @@ pub(crate) struct Trace {
 impl Trace {
     pub(crate) fn new(echo: Option<Echo>) -> Self {
         Self {
-            lines: VecDeque::with_capacity(KEPT),
+            lines: VecDeque::with_capacity(KEPT_LINES),
             hash: FNV_OFFSET,
             echo,
         }
@@ -49,7 +49,7 @@ impl Trace {
 
     /// Writes into the buffer of the oldest line, once enough lines are kept.
     fn format(&mut self, at: Duration, what: Arguments<'_>) -> String {
-        let mut line = if self.lines.len() < KEPT {
+        let mut line = if self.lines.len() < KEPT_LINES {
             String::new()
         } else {
             self.lines.pop_front().unwrap_or_default()

@@ -34,10 +34,10 @@ const SMALL_REPORT: u64 = 4;
 /// Number of start addresses for requests that block several addresses.
 const RANGE: u64 = 64;
 /// Maximum duration of a user's block, so that blocks end within a run.
-const MOST_BLOCK_SECONDS: u64 = 60;
+const MAX_BLOCK_SECONDS: u64 = 60;
 /// Maximum number of settings changes in a run, since all of them must fit into the history of the
 /// linearizability check.
-pub(crate) const MOST_CHANGES: usize = 48;
+pub(crate) const MAX_SETTINGS_CHANGES: usize = 48;
 /// Start of an attack's text, followed by eight digits. It is on the disks until the attack is
 /// erased.
 pub(crate) const CANARY: &str = "canary-";
@@ -163,9 +163,9 @@ impl Workload {
     pub(crate) fn submission(&mut self, made_at: Duration, expected_version: u64) -> Submission {
         let (number, by) = self.number();
         let source = self.source();
-        let seconds = 1 + self.prng.below(MOST_BLOCK_SECONDS);
+        let seconds = 1 + self.prng.below(MAX_BLOCK_SECONDS);
         let body = match self.prng.below(13) {
-            10..=11 if self.changes < MOST_CHANGES => {
+            10..=11 if self.changes < MAX_SETTINGS_CHANGES => {
                 self.changes += 1;
                 let limit = 5 + u32::try_from(self.prng.below(20)).unwrap_or(0);
                 let changes = vec![SettingChange::BadRegistrationsPerMinute(limit)];
@@ -273,7 +273,7 @@ impl Workload {
             *replaced = self.source();
         }
         let items = sources.into_iter().map(|source| {
-            let seconds = Some(1 + self.prng.below(MOST_BLOCK_SECONDS));
+            let seconds = Some(1 + self.prng.below(MAX_BLOCK_SECONDS));
             BlockItem {
                 source,
                 seconds,
@@ -308,7 +308,7 @@ impl Workload {
     }
 
     /// Notes that the request will be repeated.
-    pub(crate) fn put_off(&mut self, submission: Submission) -> Submission {
+    pub(crate) fn postpone(&mut self, submission: Submission) -> Submission {
         self.to_ask_again += 1;
         match self.planted {
             Planted::NewIdOnRetry => Submission {
@@ -322,12 +322,12 @@ impl Workload {
     }
 
     /// Notes that a postponed request is being repeated.
-    pub(crate) fn taken_up(&mut self) {
+    pub(crate) fn note_retry_started(&mut self) {
         self.to_ask_again = self.to_ask_again.saturating_sub(1);
     }
 
     /// Drops the connections of a process that has ended, and returns their requests.
-    pub(crate) fn hung_up(&mut self, host: HostId, process_id: ProcessId) -> Vec<Submission> {
+    pub(crate) fn drop_connections(&mut self, host: HostId, process_id: ProcessId) -> Vec<Submission> {
         let lost: Vec<Ticket> = self
             .asked
             .iter()

@@ -371,7 +371,7 @@ impl World {
             Event::Submission => self.submit_random_command(),
             Event::Read => self.start_random_read(),
             Event::AskAgain(submission) => {
-                self.workload.taken_up();
+                self.workload.note_retry_started();
                 self.ask(submission);
             }
             Event::Sense(host) => self.sense(host),
@@ -511,7 +511,7 @@ impl World {
 
     fn ask_again(&mut self, submission: Submission) {
         self.counters.asked_again += 1;
-        let submission = self.workload.put_off(submission);
+        let submission = self.workload.postpone(submission);
         let gap = self.workload.ask_again_gap();
         self.schedule(gap, Event::AskAgain(submission));
     }
@@ -614,7 +614,7 @@ impl World {
         self.counters.crashes += 1;
         self.trace
             .line(self.now, format_args!("host {id}: ends, {end:?}"));
-        for submission in self.workload.hung_up(id, process_id) {
+        for submission in self.workload.drop_connections(id, process_id) {
             self.ask_again(submission);
         }
         self.schedule(downtime, Event::Restart(id));

@@ -58,7 +58,7 @@ const MAX_REDIRECTS: u32 = 3;
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 /// The maximum layers of gzip. Files are compressed once, and some servers compress the response
 /// again.
-const MAX_PACKED: u32 = 2;
+const MAX_GZIP_LAYERS: u32 = 2;
 /// The statuses whose `Retry-After` and body are passed on to the caller.
 const DECLINED: [StatusCode; 3] = [
     StatusCode::BAD_REQUEST,
@@ -66,7 +66,7 @@ const DECLINED: [StatusCode; 3] = [
     StatusCode::SERVICE_UNAVAILABLE,
 ];
 /// The maximum number of bytes that are kept of the body of a [`DECLINED`] response.
-const MAX_DECLINED: usize = 4_096;
+const MAX_DECLINED_BYTES: usize = 4_096;
 /// This provider of a feed explains its errors only to clients that ask for JSON.
 const ABUSEIPDB: &str = "api.abuseipdb.com";
 /// The magic number of gzip.
@@ -94,7 +94,7 @@ pub struct Fetcher {
 
 /// A request for a file.
 #[derive(Debug, Clone, Copy)]
-pub struct Wanted<'a> {
+pub struct FetchRequest<'a> {
     pub url: &'a str,
     /// The maximum size of the file, both compressed and uncompressed.
     pub max_bytes: usize,
@@ -218,7 +218,7 @@ impl Fetcher {
 
     /// A copy of this fetcher for one server. With `may_be_inside`, every address is allowed, which
     /// is for servers that were configured at a host's shell.
-    fn guard_for(&self, may_be_inside: bool) -> Self {
+    fn for_server(&self, may_be_inside: bool) -> Self {
         let mut guard = self.clone();
         if may_be_inside {
             guard
@@ -257,7 +257,7 @@ impl Fetcher {
         Ok(())
     }
 
-    pub async fn fetch(&self, request: Wanted<'_>) -> Result<Fetched, FetchError> {
+    pub async fn fetch(&self, request: FetchRequest<'_>) -> Result<Fetched, FetchError> {
         let result = timeout(request.within, self.follow(request)).await;
         let reason = match result {
             Ok(Ok(fetched)) => return Ok(fetched),
@@ -265,7 +265,7 @@ impl Fetcher {
             Err(_) => Reason::Late(request.within),
         };
         Err(FetchError {
-            url: shown(request.url),
+            url: redacted_url(request.url),
             reason,
         })
     }
@@ -298,12 +298,12 @@ impl Fetcher {
             .await
             .unwrap_or(Err(Reason::Late(within)));
         posted.map_err(|reason| FetchError {
-            url: shown(url),
+            url: redacted_url(url),
             reason,
         })
     }
 
-    async fn follow(&self, request: Wanted<'_>) -> Result<Fetched, Reason> {
+    async fn follow(&self, request: FetchRequest<'_>) -> Result<Fetched, Reason> {
         let mut target = Target::parse(request.url).ok_or(Reason::NoUrl)?;
         let addresses = self.resolve(&target).await?;
         for _ in 0..=MAX_REDIRECTS {
@@ -324,7 +324,7 @@ impl Fetcher {
                 let location = String::from_utf8_lossy(location.as_bytes());
                 target = target
                     .redirect_target(&location)
-                    .ok_or_else(|| Reason::Redirect(shown(&location)))?;
+                    .ok_or_else(|| Reason::Redirect(redacted_url(&location)))?;
             } else if status == StatusCode::OK {
                 let [etag, modified] = [header::ETAG, header::LAST_MODIFIED]
                     .map(|name| text(response.headers(), &name));
@@ -336,9 +336,9 @@ impl Fetcher {
                 });
             } else if DECLINED.contains(&status) {
                 let retry_after = text(response.headers(), &header::RETRY_AFTER);
-                let body = read(response, MAX_DECLINED)
+                let body = read(response, MAX_DECLINED_BYTES)
                     .await
-                    .and_then(|body| unpack(body, MAX_DECLINED));
+                    .and_then(|body| unpack(body, MAX_DECLINED_BYTES));
                 return Err(Reason::Declined {
                     status,
                     retry_after,
@@ -590,7 +590,7 @@ pub fn is_url(text: &str) -> bool {
 
 /// Removes the secrets from a URL: the query often contains a key, and the part before an `@` a
 /// password.
-fn shown(url: &str) -> String {
+fn redacted_url(url: &str) -> String {
     let url = url.split(['?', '#']).next().unwrap_or_default();
     let secret = url
         .find("://")
@@ -635,7 +635,7 @@ pub fn unpack(mut bytes: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
     let read_limit = u64::try_from(max_bytes)
         .unwrap_or(u64::MAX)
         .saturating_add(1);
-    for _ in 0..MAX_PACKED {
+    for _ in 0..MAX_GZIP_LAYERS {
         if !bytes.starts_with(&GZIP) {
             break;
         }

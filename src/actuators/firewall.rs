@@ -493,7 +493,7 @@ impl Firewall {
 
     /// Removes this layout's table from the kernel, whichever process made it, without building it
     /// first.
-    pub fn take_out(layout: &Layout) -> Result<(), FirewallError> {
+    pub fn remove_table(layout: &Layout) -> Result<(), FirewallError> {
         Kernel::take_out(layout)
     }
 
@@ -546,7 +546,7 @@ pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
 /// Adapts a layout that names no device to this machine. If guests are behind a bridge, filtering
 /// only what the host itself receives is not enough. A bridge is assumed to have guests if it has
 /// an uplink, or is one of the `watched` devices.
-pub fn suited(layout: Layout, watched: &[String]) -> Result<Layout, FirewallError> {
+pub fn adapt_layout(layout: Layout, watched: &[String]) -> Result<Layout, FirewallError> {
     let links = links().map_err(FirewallError::Devices)?;
     Ok(if coverage::has_guests(&links, watched) {
         layout.everywhere()

@@ -88,7 +88,7 @@ impl Geo {
     }
 
     /// Sets the problem, or clears it with an empty text. The database stays.
-    pub fn tell(&self, problem: String) {
+    pub fn set_problem(&self, problem: String) {
         self.0.send_if_modified(|in_use| {
             let is_new = in_use.problem != problem;
             in_use.problem = problem;

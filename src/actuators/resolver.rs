@@ -22,9 +22,9 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 /// How long a cached answer is used without a new lookup: the shortest common time to live.
-const FRESH: Duration = Duration::from_secs(60);
+const FRESH_FOR: Duration = Duration::from_secs(60);
 /// How long a cached answer is used if the resolver fails: time enough to repair it.
-const KEPT: Duration = Duration::from_secs(24 * 3_600);
+const MAX_STALE_AGE: Duration = Duration::from_secs(24 * 3_600);
 /// How long a caller waits for a newer answer if there is an old one (RFC 8767, section 5).
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(1_800);
 /// The maximum number of cached names: many times the feeds and servers of a cluster.
@@ -104,7 +104,7 @@ impl Cache {
             Some((answer, age)) if age < answer.fresh_for => {
                 Cached::Fresh(answer.addresses.clone())
             }
-            Some((answer, age)) if age < KEPT => Cached::Stale(answer.addresses.clone()),
+            Some((answer, age)) if age < MAX_STALE_AGE => Cached::Stale(answer.addresses.clone()),
             Some(_) | None => Cached::Nothing,
         }
     }
@@ -116,7 +116,7 @@ impl Cache {
             Answer {
                 addresses,
                 at: now,
-                fresh_for: FRESH,
+                fresh_for: FRESH_FOR,
             },
         );
         let oldest = self
@@ -171,10 +171,10 @@ mod tests {
         let start = Instant::now();
         cache.put(NAME.to_owned(), addresses(), start);
         for number in 0..MAX_NAMES {
-            cache.put(format!("{number}.example.net"), addresses(), start + FRESH);
+            cache.put(format!("{number}.example.net"), addresses(), start + FRESH_FOR);
         }
         assert_eq!(
-            (cache.0.len(), cache.get(NAME, start + FRESH)),
+            (cache.0.len(), cache.get(NAME, start + FRESH_FOR)),
             (MAX_NAMES, Cached::Nothing)
         );
     }

@@ -12,7 +12,7 @@ use std::path::Path;
 pub use user_text::{decode, stream};
 
 /// The maximum size of a file in bytes: many times the longest configuration or CA bundle.
-const LARGEST: u64 = 16 << 20;
+const MAX_FILE_BYTES: u64 = 16 << 20;
 const PEM_START: &str = "-----BEGIN";
 
 /// Reads a text file, and normalises its line ends to line feeds.
@@ -56,9 +56,9 @@ fn pem_text(bytes: &[u8]) -> io::Result<String> {
 
 fn bytes_of(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    input.take(LARGEST + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > LARGEST {
-        return Err(invalid(format!("it has more than {} MiB", LARGEST >> 20)));
+    input.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(invalid(format!("it has more than {} MiB", MAX_FILE_BYTES >> 20)));
     }
     Ok(bytes)
 }

@@ -91,7 +91,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()> {
     let topology = Topology::set(folder, arguments.console, arguments.unprivileged)?;
     println!("{}", topology.description());
-    countries::give(topology.hosts(), folder)?;
+    countries::install_database(topology.hosts(), folder)?;
     // Declared before the hosts, so that it is dropped after them. Otherwise a host would start its
     // server again.
     let servers = if arguments.no_servers {

@@ -25,7 +25,7 @@ const FOLLOW_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// This many challenges or requests in a row without a follow-up are a failure.
 const MAX_WITHOUT_FOLLOW_UP: u32 = 3;
 /// How long a failure is shown after its last attempt: of a known source, and of an unknown one.
-const SHOWN: [Duration; 2] = [Duration::from_secs(24 * 3_600), Duration::from_secs(3_600)];
+const FAILURE_SHOWN_FOR: [Duration; 2] = [Duration::from_secs(24 * 3_600), Duration::from_secs(3_600)];
 
 /// What has happened since an account last registered from an address.
 struct Attempts {
@@ -34,7 +34,7 @@ struct Attempts {
     user_agent: String,
     is_unknown_source: bool,
     /// Call-ID and CSeq of the last request, and of the last one that was refused.
-    asked: (String, u32),
+    last_request: (String, u32),
     refused: (String, u32),
     has_credentials: bool,
     unanswered: u32,
@@ -53,7 +53,7 @@ pub struct Accounts {
 
 impl Accounts {
     /// Adopts the phones that the host knows, including those that registered before it started.
-    pub fn know(&mut self, phones: impl Iterator<Item = (SocketAddr, String)>) {
+    pub fn adopt_phones(&mut self, phones: impl Iterator<Item = (SocketAddr, String)>) {
         if self.phones.len() > MAX_PHONES / 2 {
             self.phones.clear();
         }
@@ -98,8 +98,8 @@ impl Accounts {
                 attempts.unanswered = 0;
                 if matches!(status, 401 | 407) && (!attempts.has_credentials || signal.is_stale) {
                     attempts.challenges = attempts.challenges.saturating_add(1);
-                } else if attempts.refused != attempts.asked {
-                    attempts.refused = attempts.asked.clone();
+                } else if attempts.refused != attempts.last_request {
+                    attempts.refused = attempts.last_request.clone();
                     attempts.refusal = (status, attempts.has_credentials);
                     attempts.challenges = 0;
                     attempts.refusals = attempts.refusals.saturating_add(1);
@@ -117,7 +117,7 @@ impl Accounts {
             since: signal.hop.at,
             user_agent: String::new(),
             is_unknown_source: false,
-            asked: Default::default(),
+            last_request: Default::default(),
             refused: Default::default(),
             has_credentials: false,
             unanswered: 0,
@@ -128,7 +128,7 @@ impl Accounts {
         attempts.hop = signal.hop;
         attempts.is_unknown_source = signal.is_unknown_source;
         attempts.has_credentials = signal.user_name.is_some();
-        attempts.asked = (signal.call_id.clone(), signal.cseq);
+        attempts.last_request = (signal.call_id.clone(), signal.cseq);
         attempts.unanswered = attempts.unanswered.saturating_add(1);
         attempts.user_agent.clone_from(&signal.user_agent);
     }
@@ -159,9 +159,9 @@ impl Accounts {
         self.attempts.retain(|_, attempts| {
             now.since(attempts.hop.at)
                 < if attempts.is_unknown_source {
-                    SHOWN[1]
+                    FAILURE_SHOWN_FOR[1]
                 } else {
-                    SHOWN[0]
+                    FAILURE_SHOWN_FOR[0]
                 }
         });
     }

@@ -13,7 +13,7 @@ use crate::{rounded, second};
 
 /// The network towards a peer is blamed if the peer reports twice the degradation that left the
 /// system, plus this many percent.
-const ON_THE_WAY_PERCENT: f64 = 2.0;
+const NETWORK_MARGIN_PERCENT: f64 = 2.0;
 /// Throttling counts as a cause from this percentage of a call's time. The next constant is the
 /// threshold for other waiting.
 const THROTTLED_PERCENT: u64 = 1;
@@ -192,7 +192,7 @@ fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Tr
                 (index, leg),
                 leg.leg_audio.arriving.worst,
             ),
-            _ if 2.0 * leaving.degradation.percent() + ON_THE_WAY_PERCENT
+            _ if 2.0 * leaving.degradation.percent() + NETWORK_MARGIN_PERCENT
                 <= reported.degradation.percent() =>
             {
                 (Origin::OnTheWayOut, (index, leg), reported)

@@ -17,11 +17,11 @@ use crate::{blame, explanations, failure, index, second};
 /// The maximum number of legs of a call. Further phones of a group get calls of their own.
 pub(crate) const MAX_LEGS: usize = 64;
 /// A system passes a call on within this time, unless a menu or a queue comes between.
-const PASSED_ON: Duration = Duration::from_secs(1);
+const PASSED_ON_WITHIN: Duration = Duration::from_secs(1);
 /// Two numbers count as the same if this many of their last digits agree.
 const SAME_DIGITS: usize = 6;
 /// How long a call waits for its last messages and counts.
-const AFTERMATH: Duration = Duration::from_secs(6);
+const LINGER_TIME: Duration = Duration::from_secs(6);
 /// How long a call lasts without a message or audio: before a response, while it rings, and once it
 /// is answered.
 const TIMEOUTS: [Duration; 3] = [
@@ -94,7 +94,7 @@ impl Call {
             .all(|leg| leg.ended.is_some() || leg.caller() == invite.from);
         let is_fresh = first.answered.is_none()
             && has_same_caller_id
-            && invite.hop.at.since(self.active) < PASSED_ON;
+            && invite.hop.at.since(self.active) < PASSED_ON_WITHIN;
         let has_caller = is_same_number(&self.from, &invite.from);
         let has_callee = is_same_number(&self.to, &invite.to) || self.to == account;
         let fits = !is_bridged && (has_caller || is_fresh || (has_callee && !is_passed_on));
@@ -117,7 +117,7 @@ impl Call {
         };
         invite.is_peers_request()
             && invite.hop.at < self.began
-            && self.began.since(invite.hop.at) < PASSED_ON
+            && self.began.since(invite.hop.at) < PASSED_ON_WITHIN
             && !self.is_announced
             && self.legs.iter().all(|leg| !leg.is_inbound)
             && is_related()
@@ -151,7 +151,7 @@ impl Call {
                 (if leg.is_challenged() {
                     TIMEOUTS[0]
                 } else {
-                    AFTERMATH
+                    LINGER_TIME
                 }) <= now.since(at)
             }
             None if leg.answered.is_some() && self.is_bypassed => {
@@ -265,7 +265,7 @@ impl Call {
         let (at, is_by_peer) = first.ended?;
         let is_cause = |leg: &Leg| {
             leg.ended.is_some_and(|(time, is_peers)| {
-                is_peers && time <= at && at.since(time) < AFTERMATH
+                is_peers && time <= at && at.since(time) < LINGER_TIME
             })
         };
         Some(match is_by_peer {

@@ -11,7 +11,7 @@ const G729: u8 = 18;
 const FIRST_DYNAMIC: u8 = 96;
 const MAX_DROPOUT: u32 = 3_000;
 const MAX_MISORDER: u32 = 64;
-const SHORTEST_MICROS: u64 = 2_000;
+const MIN_PACKET_MICROS: u64 = 2_000;
 const BUFFER_MICROS: u32 = 60_000;
 const STEADY_MICROS: u32 = 5_000;
 const MAX_VARIATION_MICROS: u32 = 200_000;
@@ -121,7 +121,7 @@ impl Counter {
                 .saturating_add((self.seen >> behind & 1) as u32);
             return self.seen |= 1 << behind;
         }
-        let is_too_soon = now.saturating_sub(counts.last) < u64::from(ahead) * SHORTEST_MICROS;
+        let is_too_soon = now.saturating_sub(counts.last) < u64::from(ahead) * MIN_PACKET_MICROS;
         if is_first || ahead >= MAX_DROPOUT || (ahead > MAX_MISORDER && is_too_soon) {
             ahead = 1;
             self.seen = 0;

@@ -18,7 +18,7 @@ use crate::{failure, micros};
 const TIME_DIGITS: usize = 11;
 const ID_DIGITS: usize = 16;
 /// A number of this length may have been typed with another prefix than it was dialled.
-const FULL_NUMBER: usize = 7;
+const FULL_NUMBER_DIGITS: usize = 7;
 
 /// A call's contribution to the statistics of one of its peers, or of its system if the side is
 /// `None`.
@@ -202,13 +202,13 @@ fn joined(first: &str, keys: BTreeSet<String>) -> String {
 }
 
 /// A search filter, translated into index keys.
-pub(crate) struct Wanted<'a> {
+pub(crate) struct KeyFilter<'a> {
     pub(crate) filter: &'a CallFilter,
     number: Option<String>,
     dialog: Option<String>,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> KeyFilter<'a> {
     pub(crate) fn new(filter: &'a CallFilter) -> Self {
         let dialog = filter
             .call
@@ -290,9 +290,9 @@ fn digits(input: &str) -> String {
         _ if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) => {
             input.to_owned()
         }
-        ..FULL_NUMBER => digits,
+        ..FULL_NUMBER_DIGITS => digits,
         // The code of a country has up to three digits, and a national call leaves it out.
-        length if input.starts_with('+') && length > FULL_NUMBER + 3 => {
+        length if input.starts_with('+') && length > FULL_NUMBER_DIGITS + 3 => {
             digits.chars().skip(3).collect()
         }
         _ => digits.trim_start_matches('0').to_owned(),

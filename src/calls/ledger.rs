@@ -78,7 +78,7 @@ impl Ledger {
 
     /// Processes a SIP message.
     pub fn take(&mut self, signal: Signal) {
-        if self.is_repeated(&signal) {
+        if self.record_and_check_duplicate(&signal) {
             return;
         }
         let is_registration = signal.method == "REGISTER";
@@ -112,7 +112,7 @@ impl Ledger {
             .push(traced(signal, account));
     }
 
-    fn is_repeated(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
+    fn record_and_check_duplicate(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
         let (order, times) = &mut self.recent;
         let is_full = order.len() >= MAX_RECENT;
         let expired_count = order
@@ -281,7 +281,7 @@ impl Ledger {
 }
 
 /// Keeps the open calls of all systems of a host within one bound.
-pub fn bound_together<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
+pub fn enforce_host_leg_limit<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let mut ledgers = Vec::from_iter(ledgers);
     while ledgers.iter().map(|ledger| ledger.open_legs).sum::<usize>() > MAX_LEGS_OF_A_HOST {
         if let Some(largest) = ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs) {

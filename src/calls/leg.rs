@@ -17,13 +17,13 @@ use crate::{rounded, second};
 /// The maximum number of audio addresses that are kept for each end.
 const MAX_ADDRESSES: usize = 4;
 /// An answer that was sent this often, over eleven seconds, has got no ACK (RFC 3261, 13.3.1.4).
-const UNACKNOWLEDGED: u8 = 6;
+const MAX_ANSWERS_WITHOUT_ACK: u8 = 6;
 /// A request within a call has failed if its sender hangs up after this long without a response.
 const NO_RESPONSE: Duration = Duration::from_secs(5);
 /// The causes of Q.850 that name a fault of the network or a timeout.
-const FAULTS: [u16; 8] = [27, 34, 38, 41, 42, 44, 47, 102];
+const FAULT_CAUSES: [u16; 8] = [27, 34, 38, 41, 42, 44, 47, 102];
 /// A telephone number has at least this many digits. An extension has fewer.
-const FULL_NUMBER: usize = 7;
+const FULL_NUMBER_DIGITS: usize = 7;
 
 /// What one end has said in SDP.
 #[derive(Default)]
@@ -238,7 +238,7 @@ impl Leg {
                         1
                     };
                     self.answer = (cseq, is_from_peer, times);
-                    if times >= UNACKNOWLEDGED {
+                    if times >= MAX_ANSWERS_WITHOUT_ACK {
                         self.fault =
                             Some((CallFailureCode::NoAcknowledgement, !is_from_peer, None));
                     }
@@ -250,7 +250,7 @@ impl Leg {
                 };
                 let cause = signal
                     .reason
-                    .filter(|cause| FAULTS.contains(cause) || matches!(cause, 408 | 500..600));
+                    .filter(|cause| FAULT_CAUSES.contains(cause) || matches!(cause, 408 | 500..600));
                 let fault = if self.pending.is_some_and(gave_up) {
                     Some((CallFailureCode::NoRefresh, !is_from_peer, None))
                 } else {
@@ -281,7 +281,7 @@ impl Leg {
     /// whole telephone number distinguishes a carrier from an unknown phone.
     pub(crate) fn is_side_known(&self) -> bool {
         let is_full =
-            |number: &str| number.bytes().filter(u8::is_ascii_digit).count() >= FULL_NUMBER;
+            |number: &str| number.bytes().filter(u8::is_ascii_digit).count() >= FULL_NUMBER_DIGITS;
         let [from, to, _] = &self.numbers;
         let is_withheld =
             self.is_inbound && !from.contains(|character: char| character.is_ascii_digit());

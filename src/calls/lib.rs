@@ -39,7 +39,7 @@ mod trend;
 pub use accounts::Accounts;
 pub use capture::CapturedCalls;
 pub use copies::{Held, MissingCalls, Part};
-pub use ledger::{Ledger, PendingRecords, bound_together, mark_bad_uplink};
+pub use ledger::{Ledger, PendingRecords, enforce_host_leg_limit, mark_bad_uplink};
 pub use search::Search;
 pub use store::{Folder, Losses, Store};
 pub use test_call::rate_test_call;

@@ -8,9 +8,9 @@ use crate::rounded;
 /// Audio is judged by its worst stretch of this length.
 pub(crate) const STRETCH: Duration = Duration::from_secs(10);
 /// Audio is bad if its MOS is this many hundredths below that of its codec: below 4 for G.711.
-const BAD_BELOW: f64 = 41.0;
+const BAD_MOS_DROP_HUNDREDTHS: f64 = 41.0;
 /// A stretch with fewer packets than this weighs less, as does a shorter stretch.
-const WHOLE_PACKETS: f64 = 250.0;
+const PACKETS_PER_STRETCH: f64 = 250.0;
 /// The maximum depth of a phone's jitter buffer. Transit times are assumed to be exponentially
 /// distributed.
 const BUFFER_MS: f64 = 80.0;
@@ -68,7 +68,7 @@ impl Tally {
     pub(crate) fn degradation_in(self, time: Duration) -> Degradation {
         let weight = time
             .div_duration_f64(STRETCH)
-            .min(self.expected as f64 / WHOLE_PACKETS);
+            .min(self.expected as f64 / PACKETS_PER_STRETCH);
         Degradation {
             weight: weight.min(1.0),
             ..self.degradation()
@@ -143,7 +143,7 @@ impl Grade {
     pub(crate) fn is_bad(self, degradation: Degradation, round_trip_ms: f64) -> bool {
         (100.0 * (self.mos(Degradation::default(), 0.0) - self.mos(degradation, round_trip_ms)))
             .round()
-            > BAD_BELOW
+            > BAD_MOS_DROP_HUNDREDTHS
     }
 }
 

@@ -15,7 +15,7 @@ use memchr::{memchr, memmem, memrchr};
 use serde::de::DeserializeOwned;
 
 use crate::from_micros;
-use crate::index::{self, Wanted};
+use crate::index::{self, KeyFilter};
 use crate::store::{DAY_MICROS, Files, Folder, Kind, Losses, Store};
 
 /// The maximum number of messages in a trace, and the maximum size of their texts in bytes.
@@ -143,7 +143,7 @@ impl Search {
             since_micros,
             ..filter.clone()
         };
-        let wanted = Wanted::new(&filter);
+        let wanted = KeyFilter::new(&filter);
         let mut found = BTreeMap::<String, Block>::new();
         for (start, end) in self.spans(Kind::Summaries, since_micros) {
             let oldest = found.keys().next().and_then(|id| index::time_of(id));

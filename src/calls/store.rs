@@ -44,7 +44,7 @@ impl Kind {
     const ALL: [Self; 3] = [Self::Summaries, Self::OfCalls, Self::OfAccounts];
 
     /// The kind's name in file names, and how much sooner a full store drops it.
-    const fn facts(self) -> (&'static str, u64) {
+    const fn name_and_drop_weight(self) -> (&'static str, u64) {
         match self {
             Self::Summaries => ("calls", 1),
             Self::OfCalls => ("messages", 4),
@@ -137,7 +137,7 @@ impl Files {
             };
             if let Some(key) = Kind::ALL
                 .into_iter()
-                .find(|candidate| candidate.facts().0 == kind)
+                .find(|candidate| candidate.name_and_drop_weight().0 == kind)
                 .zip(start.parse().ok())
             {
                 let [index, blocks] = &mut segments.entry(key).or_default().lengths;
@@ -159,7 +159,7 @@ impl Files {
     pub(crate) fn paths(&self, kind: Kind, start: u64) -> [PathBuf; 2] {
         [".index", ""].map(|ending| {
             self.path
-                .join(format!("{start}.{}{ending}", kind.facts().0))
+                .join(format!("{start}.{}{ending}", kind.name_and_drop_weight().0))
         })
     }
 
@@ -262,7 +262,7 @@ impl Store {
         Self {
             folders: folders.collect(),
             root,
-            limit: CallRetention::USUAL_BYTES,
+            limit: CallRetention::DEFAULT_STORE_BYTES,
         }
     }
 
@@ -400,7 +400,7 @@ impl Store {
                     .map(|(_, segment)| segment.bytes())
                     .sum();
                 *customers.entry(folder.customer()).or_default() += bytes;
-                parts.push((folder, kind, bytes * kind.facts().1));
+                parts.push((folder, kind, bytes * kind.name_and_drop_weight().1));
             }
         }
         let largest = parts

@@ -43,7 +43,7 @@ pub(crate) struct Stream {
     /// The clock rate in Hz; 0 if SDP does not name it.
     pub(crate) clock_rate: u32,
     pub(crate) total: Tally,
-    most_jitter: Option<u32>,
+    max_jitter: Option<u32>,
     last: Option<LastPacket>,
 }
 
@@ -56,7 +56,7 @@ impl Stream {
             codec,
             clock_rate,
             total,
-            most_jitter,
+            max_jitter: most_jitter,
             last,
         }
     }
@@ -111,8 +111,8 @@ impl Stream {
         };
         name.clone_into(&mut self.codec);
         self.clock_rate = rate;
-        self.most_jitter = self
-            .most_jitter
+        self.max_jitter = self
+            .max_jitter
             .max(timing(now).map(|timing| timing.most_jitter));
         let has_returned = last.is_some_and(|(at, _, last_reading)| {
             last_reading + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last
@@ -141,10 +141,10 @@ impl Stream {
             late: count(total.late),
             loss_percent: rounded(total.degradation().lost_percent, 2),
             jitter_ms: self
-                .most_jitter
+                .max_jitter
                 .map(|jitter| rounded(f64::from(jitter) / 16_000.0, 3)),
             mean_jitter_ms: self
-                .most_jitter
+                .max_jitter
                 .map(|_| rounded(total.degradation().jitter_ms, 3)),
             mos,
             worst_mos: worst_mos.min(mos),

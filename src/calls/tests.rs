@@ -305,7 +305,7 @@ fn a_leg_without_a_response_is_found_behind_an_answer() {
         ..CallFilter::default()
     };
     assert!(
-        index::Wanted::new(&filter)
+        index::KeyFilter::new(&filter)
             .id(&index::keys_of_call(&call, true))
             .is_some()
     );

@@ -372,13 +372,13 @@ impl Timeline {
             None => self.stretches.push(new),
         }
         if self.stretches.len() > MAX_STRETCHES {
-            self.drop_least();
+            self.drop_least_important();
         }
     }
 
     /// Removes the least important stretch. Unless it is a fault, a usable stretch before it takes
     /// over its time. The last two are kept, since they may still change.
-    fn drop_least(&mut self) {
+    fn drop_least_important(&mut self) {
         let is_fault = |stretch: &Stretch| {
             stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= NEVER_HEARD)
         };

@@ -150,7 +150,7 @@ pub struct TollFraudDetector {
     has_changed: bool,
     excess: Option<Excess>,
     /// When old ended calls were last removed.
-    tidied_at: Timestamp,
+    pruned_at: Timestamp,
     /// The policy at the last step: `is_restricted`, `stop` and `dismissed_at`.
     was_restricted: bool,
     last_stop: Option<TollStop>,
@@ -196,7 +196,7 @@ impl TollFraudDetector {
             actions.note = self.report(policy, now);
         }
         if self.reported.is_some() {
-            self.baseline.distrust(now);
+            self.baseline.forget_suspect_calls(now);
         }
         self.baseline.learn(now);
         actions.stop = actions.stop.or_else(|| self.narrower_stop(policy, now));
@@ -220,7 +220,7 @@ impl TollFraudDetector {
         self.was_restricted = policy.is_restricted;
         self.last_stop.clone_from(&policy.stop);
         self.dismissed_at = policy.dismissed_at;
-        if is_lifted || is_dismissed || now.since(self.tidied_at) >= MINUTE {
+        if is_lifted || is_dismissed || now.since(self.pruned_at) >= MINUTE {
             let seen_until = if is_lifted { now } else { policy.dismissed_at };
             self.reported
                 .take_if(|reported| reported.at <= seen_until || now.since(reported.at) >= DAY);
@@ -231,7 +231,7 @@ impl TollFraudDetector {
                 });
             self.open.retain(|number| self.calls.contains_key(number));
             self.reader.forget_old(now);
-            self.tidied_at = now;
+            self.pruned_at = now;
         }
         is_lifted || is_narrowed
     }
@@ -438,7 +438,7 @@ impl TollFraudDetector {
 
     /// Whether a call is to be ended. A number that ends in an emergency number qualifies only as a
     /// whole foreign number, and only at a carrier that is known to take numbers as they are read.
-    fn is_to_end(&self, call: &TollCall, policy: &TollPolicy) -> bool {
+    fn should_end(&self, call: &TollCall, policy: &TollPolicy) -> bool {
         let is_no_emergency =
             !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
         call.charge.ended.is_none() && policy.closed().has(call.charge.toll) && is_no_emergency
@@ -448,7 +448,7 @@ impl TollFraudDetector {
         let is_due = |number: &u64| {
             self.calls
                 .get(number)
-                .is_some_and(|call| self.is_to_end(call, policy))
+                .is_some_and(|call| self.should_end(call, policy))
         };
         for number in Vec::from_iter(self.open.iter().copied().filter(is_due)) {
             if let Some(ending) = self
@@ -456,7 +456,7 @@ impl TollFraudDetector {
                 .get_mut(&number)
                 .and_then(|call| call.ending.as_mut())
             {
-                ending.go_on(orders, now);
+                ending.try_if_due(orders, now);
             }
         }
     }

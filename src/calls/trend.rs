@@ -10,10 +10,10 @@ use log_format::time::Timestamp;
 use crate::{Search, index, micros};
 
 /// This many bad calls among the last six begin a fault, and as many good ones in a row end it.
-const CALLS: u32 = 3;
+const STREAK_CALLS: u32 = 3;
 const LAST_SIX: u8 = 0b11_1111;
 /// A peer without a call for this long is forgotten.
-const PEER_LASTS: Duration = Duration::from_secs(3 * 24 * 3_600);
+const PEER_FORGOTTEN_AFTER: Duration = Duration::from_secs(3 * 24 * 3_600);
 /// The maximum number of offices and trunks.
 const MAX_PEERS: usize = 1_024;
 /// The last hour is kept in parts of five minutes.
@@ -40,11 +40,11 @@ impl Streak {
         } else {
             (self.good_in_a_row.saturating_add(1), self.last_bad)
         };
-        if self.good_in_a_row >= CALLS {
+        if self.good_in_a_row >= STREAK_CALLS {
             self.bad = 0;
             self.outcome = Outcome::Works;
-        } else if self.bad.count_ones() >= CALLS {
-            self.outcome = Outcome::Fails(CALLS);
+        } else if self.bad.count_ones() >= STREAK_CALLS {
+            self.outcome = Outcome::Fails(STREAK_CALLS);
         }
     }
 
@@ -127,7 +127,7 @@ impl Trend {
             recent
                 .parts
                 .back()
-                .is_some_and(|(at, _)| now.since(*at) < PEER_LASTS)
+                .is_some_and(|(at, _)| now.since(*at) < PEER_FORGOTTEN_AFTER)
         });
         let mut series = Vec::from_iter(self.0.iter().filter_map(|((side, address), recent)| {
             let mut sum = QualityPoint::default();

@@ -176,7 +176,7 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
         .unwrap_or_default();
     for address in addresses {
         requests::send_empty::<Written>(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
-        say_released(*address, host);
+        print_released(*address, host);
     }
     Ok(())
 }
@@ -189,7 +189,7 @@ fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     let Unblocked { log_index, missing } = requests::send(host, "POST", "/blocks/remove", &body)?;
     for address in addresses {
         if log_index.is_some() && !missing.contains(&address.to_string()) {
-            say_released(*address, host);
+            print_released(*address, host);
         } else {
             println!("{address} was not blocked");
         }
@@ -197,7 +197,7 @@ fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     Ok(())
 }
 
-fn say_released(address: IpAddr, host: &Host) {
+fn print_released(address: IpAddr, host: &Host) {
     // The address may still be blocked by its country or by a feed.
     let explained = explain(address, host);
     println!("{}", released(address, explained.as_ref()));

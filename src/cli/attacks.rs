@@ -10,11 +10,11 @@ use super::compute::customer_protection::CustomerScope;
 use super::print::{counted, or_dash, or_never, plain};
 use super::requests::Received;
 use super::table::{Table, each_item};
-use super::when::{Period, exact};
+use super::when::{Period, format_with_nanoseconds};
 use super::{Failure, Format, Host, output};
 
 /// The default number of attacks in a list as text: about one screen.
-const USUAL_LIMIT: u64 = 50;
+const DEFAULT_LIMIT: u64 = 50;
 /// The maximum width of a user agent in a row. Attackers choose its length.
 const AGENT_COLUMNS: usize = 40;
 /// The search fields whose values may contain spaces.
@@ -58,14 +58,14 @@ impl Search {
         parameters.extend(
             self.period
                 .since
-                .map(|since| format!("since={}&", exact(since))),
+                .map(|since| format!("since={}&", format_with_nanoseconds(since))),
         );
         // The API's `until` is exclusive, so add a nanosecond.
         let exclusive_until = self
             .period
             .until
             .map(|until| until.after(Duration::from_nanos(1)));
-        parameters.extend(exclusive_until.map(|until| format!("until={}&", exact(until))));
+        parameters.extend(exclusive_until.map(|until| format!("until={}&", format_with_nanoseconds(until))));
         Ok(parameters)
     }
 
@@ -73,7 +73,7 @@ impl Search {
     pub(crate) fn words(&self) -> String {
         let period = self
             .period
-            .words()
+            .describe()
             .unwrap_or_else(|| "in the attack log".to_owned());
         match self.terms().trim() {
             "" => period,
@@ -122,7 +122,7 @@ pub fn run(
     let total = each_item(
         host,
         &path,
-        limit.or(Some(USUAL_LIMIT)),
+        limit.or(Some(DEFAULT_LIMIT)),
         |attack: &Received<Attack>| attacks.push(attack.clone()),
     )?;
     if attacks.is_empty() {

@@ -24,13 +24,13 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
 use super::finding::{Finding, Health, report};
-use super::host::USUAL_CONFIG;
+use super::host::DEFAULT_CONFIG_PATH;
 use super::{Failure, Format};
 
 #[derive(Args)]
 pub struct Arguments {
     /// Configuration file to check
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
     config: PathBuf,
     /// Output format
     #[arg(long, default_value = "text")]

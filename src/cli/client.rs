@@ -32,10 +32,10 @@ pub use self::endpoint::Endpoint;
 pub use self::sessions::Socket;
 
 /// Maximum size of an answer: a full page of the longest list fits.
-const MAX_ANSWER: usize = 8 << 20;
+const MAX_ANSWER_BYTES: usize = 8 << 20;
 
 /// The longest JSON body of most routes. A host refuses a longer one without reading it.
-const USUAL_BODY: u64 = 64 << 10;
+const USUAL_MAX_BODY_BYTES: u64 = 64 << 10;
 
 /// Address and credentials of a host's API.
 pub struct Client {
@@ -159,7 +159,7 @@ impl Client {
         let request = self.request(method, path, body)?;
         let length = hyper::body::Body::size_hint(request.body()).lower();
         match send_request(self.open(None).await?, request).await {
-            Err(ClientError::Http(_)) if length > USUAL_BODY => Err(ClientError::TooLong(length)),
+            Err(ClientError::Http(_)) if length > USUAL_MAX_BODY_BYTES => Err(ClientError::TooLong(length)),
             answer => answer,
         }
     }
@@ -217,7 +217,7 @@ impl Client {
             if status.is_success() {
                 out.write_all(&part)
                     .map_err(|error| ClientError::Body(error.into()))?;
-            } else if problem.len() < MAX_ANSWER {
+            } else if problem.len() < MAX_ANSWER_BYTES {
                 problem.extend_from_slice(&part);
             }
         }
@@ -316,7 +316,7 @@ async fn read_answer(
         .get(hyper::header::ETAG)
         .and_then(|value| value.to_str().ok());
     let tag = tag.and_then(|text| text.trim_matches('"').parse().ok());
-    let body = Limited::new(response.into_body(), MAX_ANSWER)
+    let body = Limited::new(response.into_body(), MAX_ANSWER_BYTES)
         .collect()
         .await
         .map_err(ClientError::Body)?;

@@ -82,7 +82,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 "feeds",
                 name,
             )?;
-            if let Some(line) = &failure(&feed) {
+            if let Some(line) = &format_fetch_failure(&feed) {
                 println!("{line}");
             }
             Ok(())
@@ -130,7 +130,7 @@ fn list(List { format, host }: &List) -> Result<(), Failure> {
     let feeds = requests::get::<api_types::List<Received<Feed>>>(host, "/feeds")?.items;
     TABLE.print(&feeds, *format);
     if *format == Format::Text {
-        for line in feeds.iter().filter_map(|feed| failure(feed)) {
+        for line in feeds.iter().filter_map(|feed| format_fetch_failure(feed)) {
             println!("{line}");
         }
     }
@@ -162,7 +162,7 @@ fn row(feed: &Feed) -> [String; 4] {
 }
 
 /// Why the last fetch of a feed has failed, if it has.
-fn failure(feed: &Feed) -> Option<String> {
+fn format_fetch_failure(feed: &Feed) -> Option<String> {
     let FeedFailure { since, reason } = feed.failure.as_ref()?;
     let next = feed
         .next_fetch
@@ -210,7 +210,7 @@ mod tests {
         let failed = format!(
             "neighbours: since {time_text}: the server says 404; next attempt at {time_text}"
         );
-        assert_eq!(failure(&feed), Some(failed));
+        assert_eq!(format_fetch_failure(&feed), Some(failed));
         let fresh = Feed {
             name: "new".into(),
             mode: RuleMode::Observe,
@@ -221,6 +221,6 @@ mod tests {
             row(&fresh),
             ["new", "observe", "not fetched yet", "https://b.example"]
         );
-        assert_eq!(failure(&fresh), None);
+        assert_eq!(format_fetch_failure(&fresh), None);
     }
 }

@@ -87,12 +87,12 @@ fn status(Status { format, host }: &Status) -> Result<(), Failure> {
             by,
             ..
         }) => {
-            println!("cluster: {}, chosen by {by}", described(digest, built_at))
+            println!("cluster: {}, chosen by {by}", describe_database(digest, built_at))
         }
         None => println!("cluster: no database chosen, so each host uses its own"),
     }
     for host in hosts.items {
-        println!("{}: {}", host.name, of_host(host.geo.unwrap_or_default()));
+        println!("{}: {}", host.name, describe_host_database(host.geo.unwrap_or_default()));
     }
     let Attribution { text, url } = &geo.attribution;
     println!("{text} ({url})");
@@ -136,13 +136,13 @@ fn update(
     } = answer.database;
     println!(
         "all hosts switch to the database {}",
-        described(&digest, &built_at)
+        describe_database(&digest, &built_at)
     );
     Ok(())
 }
 
 /// The database of a host, and its last problem.
-fn of_host(
+fn describe_host_database(
     HostGeo {
         digest,
         built_at,
@@ -150,7 +150,7 @@ fn of_host(
     }: HostGeo,
 ) -> String {
     let database = match digest {
-        Some(digest) => described(&digest, &built_at.unwrap_or_default()),
+        Some(digest) => describe_database(&digest, &built_at.unwrap_or_default()),
         None => "no database".to_owned(),
     };
     if problem.is_empty() {
@@ -160,7 +160,7 @@ fn of_host(
     }
 }
 
-fn described(digest: &str, Time(built_at): &Time) -> String {
+fn describe_database(digest: &str, Time(built_at): &Time) -> String {
     let short = digest.get(..12).unwrap_or(digest);
     let day = built_at.split('T').next().unwrap_or_default();
     format!("{short} of {day}")

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use super::client::{escaped, named};
 use super::lists::network;
 use super::print::{or_never, plain};
-use super::when::{Period, exact};
+use super::when::{Period, format_with_nanoseconds};
 use super::{Failure, Format, Host, Received, output, requests};
 
 /// The pause between two polls of `--follow`.
@@ -78,8 +78,8 @@ pub fn run(
         None => format!("of={}&routine={routine}", escaped(subject)),
     };
     let mut path = format!("/log?{filter}&only_matching=true&sort=index&per=200");
-    path.extend(period.until.map(|until| format!("&until={}", exact(until))));
-    let mut since = period.since.map_or_else(|| "1".to_owned(), exact);
+    path.extend(period.until.map(|until| format!("&until={}", format_with_nanoseconds(until))));
+    let mut since = period.since.map_or_else(|| "1".to_owned(), format_with_nanoseconds);
     let mut is_empty = true;
     let mut causes = BTreeMap::new();
     loop {
@@ -113,7 +113,7 @@ pub fn run(
             .or(address.map(|network| network.to_string()))
             .unwrap_or_else(|| plain(subject));
         let period = period
-            .words()
+            .describe()
             .map(|period_text| format!(" {period_text}"))
             .unwrap_or_default();
         println!("the log says nothing of {name}{period}");

@@ -18,11 +18,11 @@ use config::Config;
 use super::client::{Client, Endpoint};
 use super::{Failure, secret};
 
-pub const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
+pub const DEFAULT_CONFIG_PATH: &str = "/etc/palisade/palisade.toml";
 /// The timeout of the probe that checks whether the local host is running.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long one of several hosts may take to accept a connection.
-const CHOICE_TIME: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The heading of [`Remote`] in help texts.
 pub const REMOTE: &str = "From any machine";
 
@@ -81,7 +81,7 @@ fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Fail
         }
     }
     let accepts_connection =
-        |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CHOICE_TIME).is_ok();
+        |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CONNECT_TIMEOUT).is_ok();
     let mut indexes = (0..endpoints.len())
         .cycle()
         .skip(CHOSEN.load(Ordering::Relaxed))
@@ -98,12 +98,12 @@ fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Fail
 
 impl Files {
     pub fn data(&self) -> Result<PathBuf, Failure> {
-        let usual = Path::new(USUAL_CONFIG);
+        let usual = Path::new(DEFAULT_CONFIG_PATH);
         match (&self.data, &self.config) {
             (Some(data), _) => Ok(data.clone()),
             (None, None) if matches!(usual.try_exists(), Ok(false)) => {
                 Err(Failure::Usage(format!(
-                    "there is no {USUAL_CONFIG}; name a host with --config FILE, or its data directory with --data DIR"
+                    "there is no {DEFAULT_CONFIG_PATH}; name a host with --config FILE, or its data directory with --data DIR"
                 )))
             }
             (None, config) => Ok(config::load(config.as_deref().unwrap_or(usual))?.data),
@@ -139,7 +139,7 @@ impl Host {
 
     /// The configuration of the host on this machine.
     pub fn load(&self) -> Result<Config, Failure> {
-        let path = self.config.as_deref().unwrap_or(Path::new(USUAL_CONFIG));
+        let path = self.config.as_deref().unwrap_or(Path::new(DEFAULT_CONFIG_PATH));
         config::load(path).map_err(Failure::from).map_err(|failure| {
             if self.config.is_some() || path.exists() {
                 return failure;

@@ -142,9 +142,9 @@ enum FileFormat {
 }
 
 /// The maximum number of rows that are shown as text; `export` prints longer lists.
-const MOST_SHOWN: u64 = 1_000;
+const MAX_ROWS_SHOWN: u64 = 1_000;
 /// Maximum size of an imported file, as in the API.
-const LARGEST_FILE: usize = 32 << 20;
+const MAX_FILE_BYTES: usize = 32 << 20;
 
 pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
     match &arguments.command {
@@ -264,7 +264,7 @@ fn show(list: AddressList, host: &Host, format: Format) -> Result<(), Failure> {
         row,
         empty,
     };
-    let limit = (format == Format::Text).then_some(MOST_SHOWN);
+    let limit = (format == Format::Text).then_some(MAX_ROWS_SHOWN);
     let total = table.print_pages(
         host,
         &format!("/lists/{}?sort=network&", list.name()),
@@ -329,20 +329,20 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
         |error: &dyn std::fmt::Display| Failure::Usage(format!("read {}: {error}", file.display()));
     let mut bytes = Vec::new();
     let mut read_limited =
-        |source: &mut dyn Read| source.take(LARGEST_FILE as u64 + 1).read_to_end(&mut bytes);
+        |source: &mut dyn Read| source.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes);
     let read = if file == Path::new("-") {
         read_limited(&mut std::io::stdin())
     } else {
         File::open(file).and_then(|mut file| read_limited(&mut file))
     };
     read.map_err(|error| unreadable(&error))?;
-    if bytes.len() > LARGEST_FILE {
+    if bytes.len() > MAX_FILE_BYTES {
         return Err(Failure::Usage(format!(
             "{} is larger than 32 MiB; split it",
             file.display()
         )));
     }
-    actuators::fetch::unpack(bytes, LARGEST_FILE).map_err(|error| unreadable(&error))
+    actuators::fetch::unpack(bytes, MAX_FILE_BYTES).map_err(|error| unreadable(&error))
 }
 
 /// The counts of lines that an import leaves out, and what each is called.

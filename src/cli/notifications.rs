@@ -152,14 +152,14 @@ fn show(host: &Host) -> Result<(), Failure> {
     } else {
         &settings.console_url
     };
-    println!("enabled: {}", switch(settings.enabled));
+    println!("enabled: {}", on_or_off(settings.enabled));
     println!(
         "recipients: {}",
         plain(&joined(&settings.recipients, "none"))
     );
     println!(
         "each attack: {}\ndaily: {daily}",
-        switch(settings.each_attack)
+        on_or_off(settings.each_attack)
     );
     println!(
         "time zone: {}\nconsole url: {}",
@@ -221,7 +221,7 @@ fn choose(
         } else {
             ""
         };
-        println!("{name}: {}{note}", switch(is_wanted));
+        println!("{name}: {}{note}", on_or_off(is_wanted));
     }
     Ok(())
 }
@@ -230,6 +230,6 @@ fn is_on(switch: Option<Switch>) -> Option<bool> {
     switch.map(|switch| switch == Switch::On)
 }
 
-fn switch(is_on: bool) -> &'static str {
+fn on_or_off(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }
 }

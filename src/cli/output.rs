@@ -148,7 +148,7 @@ pub fn item(value: &impl Serialize) {
 /// Prints the next item and ignores a closed pipe, for commands that have more to do.
 pub fn try_item(value: &impl Serialize) {
     let value = json!(value);
-    let _ = io::stdout().write_all(&laid_out(format!("{value}\n").as_bytes()));
+    let _ = io::stdout().write_all(&apply_layout(format!("{value}\n").as_bytes()));
 }
 
 /// A writer to standard output for a list that arrives as lines. With `json`, each line must be a
@@ -157,7 +157,7 @@ pub struct Lines;
 
 impl Write for Lines {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        Output.write_all(&laid_out(bytes)).map(|()| bytes.len())
+        Output.write_all(&apply_layout(bytes)).map(|()| bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -165,7 +165,7 @@ impl Write for Lines {
     }
 }
 
-fn laid_out(lines: &[u8]) -> Vec<u8> {
+fn apply_layout(lines: &[u8]) -> Vec<u8> {
     let printed = &mut state().printed;
     if is_array() {
         return as_array(lines, printed);
@@ -233,7 +233,7 @@ pub fn push(name: &str, object: &impl Serialize) {
 }
 
 /// Runs requests whose answers are not to be merged into the result.
-pub fn aside<T>(work: impl FnOnce() -> T) -> T {
+pub fn without_recording_result<T>(work: impl FnOnce() -> T) -> T {
     let before = state().result.take();
     let outcome = work();
     state().result = before;

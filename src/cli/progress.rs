@@ -14,14 +14,14 @@ use engine_protocol::format_bytes;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 
 /// The time between two drawings of the bar, and before the first.
-const BAR_EVERY: Duration = Duration::from_millis(200);
+const BAR_INTERVAL: Duration = Duration::from_millis(200);
 /// The time between two plain lines, and before the first. Shorter work prints none.
-const LINE_EVERY: Duration = Duration::from_secs(10);
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
 /// The bar's template. On a narrow terminal the numbers stay, and the name of the work is cut.
 const WITH_TOTAL: &str = "{wide_msg} [{bar:16}] {prefix}";
 const WITHOUT_TOTAL: &str = "{wide_msg} {prefix}";
 /// The width of a terminal that does not know its own.
-const USUAL_COLUMNS: usize = 110;
+const DEFAULT_COLUMNS: usize = 110;
 
 #[derive(Clone, Copy)]
 pub enum Unit {
@@ -62,9 +62,9 @@ impl Progress {
         let bar = self.bar.get_or_insert_with(|| hidden_bar(extent.done));
         if self.shown_at.elapsed()
             < if self.has_terminal {
-                BAR_EVERY
+                BAR_INTERVAL
             } else {
-                LINE_EVERY
+                LINE_INTERVAL
             }
         {
             return;
@@ -138,7 +138,7 @@ impl Extent {
 fn columns() -> usize {
     let size = rustix::termios::tcgetwinsize(io::stderr()).ok();
     size.and_then(|size| usize::from(size.ws_col).checked_sub(1))
-        .unwrap_or(USUAL_COLUMNS)
+        .unwrap_or(DEFAULT_COLUMNS)
 }
 
 /// Replaces the last line of a terminal.

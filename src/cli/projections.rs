@@ -48,7 +48,7 @@ pub struct ProjectionArguments {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => {
-            TABLE.print(&items(&arguments.host)?, arguments.format);
+            TABLE.print(&fetch_projections(&arguments.host)?, arguments.format);
             Ok(())
         }
         Command::Rebuild(arguments) => rebuild(arguments),
@@ -63,7 +63,7 @@ fn rebuild(arguments: &ProjectionArguments) -> Result<(), Failure> {
     let (_sender, pause) = std::sync::mpsc::channel::<()>();
     let mut progress = Progress::new(Unit::Entries);
     loop {
-        let items = items(&arguments.host)?;
+        let items = fetch_projections(&arguments.host)?;
         if items
             .iter()
             .all(|item| number <= item.last_rebuild.as_ref().map_or(0, |last| last.number))
@@ -118,7 +118,7 @@ fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn items(host: &Host) -> Result<Vec<Received<Projection>>, Failure> {
+fn fetch_projections(host: &Host) -> Result<Vec<Received<Projection>>, Failure> {
     Ok(requests::get::<List<_>>(host, "/projections")?.items)
 }
 

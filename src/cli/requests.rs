@@ -69,7 +69,7 @@ pub fn confirm_harm() {
 
 /// Sends a change. If the host refuses it as harmful and `--confirm` was given, it is sent again
 /// with the confirmation. That way only routes that know the parameter get it.
-fn confirming(
+fn send_with_confirmation(
     path: &str,
     send_to: impl Fn(&str) -> Result<Answer, Failure>,
 ) -> Result<Answer, Failure> {
@@ -90,7 +90,7 @@ pub fn send<T: DeserializeOwned>(
     body: &impl Serialize,
 ) -> Result<T, Failure> {
     let body = request(body)?;
-    read_change(confirming(path, |path| {
+    read_change(send_with_confirmation(path, |path| {
         block_on(host.client()?.ask(method, path, Some(&body)))
     })?)
 }
@@ -101,7 +101,7 @@ pub fn send_empty<T: DeserializeOwned>(
     method: &str,
     path: &str,
 ) -> Result<T, Failure> {
-    read_change(confirming(path, |path| {
+    read_change(send_with_confirmation(path, |path| {
         block_on(host.client()?.ask(method, path, None))
     })?)
 }
@@ -122,7 +122,7 @@ pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>
         let tag = current.tag;
         let body = request(&edit(read(current)?)?)?;
         let version = tag.context("the host's answer has no ETag")?;
-        let answer = confirming(path, |path| {
+        let answer = send_with_confirmation(path, |path| {
             block_on(
                 host.client()?
                     .ask_if_unchanged(method, path, &body, version),
@@ -155,7 +155,7 @@ fn parse<T: DeserializeOwned>(body: &Value) -> Result<T, Failure> {
 }
 
 /// Warns that an answer may be out of date.
-pub fn lagging(behind: &str) -> String {
+pub fn lag_warning(behind: &str) -> String {
     let reason = match behind {
         "0" | "unknown" => "it has no contact with the leader".to_owned(),
         "1" => "it is 1 entry behind".to_owned(),
@@ -180,7 +180,7 @@ where
 /// Returns the body of a successful answer, and turns any other answer into a [`Failure`].
 pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
     if let Some(behind) = &answer.behind {
-        eprintln!("{}", lagging(behind));
+        eprintln!("{}", lag_warning(behind));
     }
     if (200..=299).contains(&answer.status) {
         return Ok(answer.body);

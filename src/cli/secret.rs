@@ -17,7 +17,7 @@ use rustix::termios::{self, LocalModes, OptionalActions};
 use super::Failure;
 
 /// The maximum number of bytes that are read, which is many times the longest secret.
-const LONGEST: u64 = 4_096;
+const MAX_READ_BYTES: u64 = 4_096;
 
 /// Reads the secret called `name` from `file`, or from standard input if `file` is `None` or `-`.
 pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
@@ -27,7 +27,7 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
             "the terminal".to_owned(),
             from_terminal(name, || first_line(io::stdin().lock())),
         ),
-        None => ("standard input".to_owned(), piped().and_then(first_line)),
+        None => ("standard input".to_owned(), open_piped_input().and_then(first_line)),
     };
     read.map_err(|error| Failure::Usage(format!("read the {name} from {source}: {error}")))
 }
@@ -36,17 +36,17 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
 pub fn password() -> Result<String, Failure> {
     let read = if io::stdin().is_terminal() {
         from_terminal("password", || {
-            next_line(&mut io::stdin().lock().take(LONGEST))
+            next_line(&mut io::stdin().lock().take(MAX_READ_BYTES))
         })
     } else {
-        piped().and_then(|input| next_line(&mut input.take(LONGEST)))
+        open_piped_input().and_then(|input| next_line(&mut input.take(MAX_READ_BYTES)))
     };
     read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))
 }
 
 /// Opens standard input. Only UTF-16 goes through the converter, since the converter reads ahead,
 /// and the lines after a secret may answer further questions.
-fn piped() -> io::Result<Box<dyn BufRead>> {
+fn open_piped_input() -> io::Result<Box<dyn BufRead>> {
     let mut input = io::stdin().lock();
     if matches!(input.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
         return Ok(Box::new(stream(input)));
@@ -84,7 +84,7 @@ fn from_terminal(name: &str, read: impl Fn() -> io::Result<String>) -> io::Resul
 
 /// The first line with text, without the white space around it.
 fn first_line(input: impl BufRead) -> io::Result<String> {
-    let mut input = input.take(LONGEST);
+    let mut input = input.take(MAX_READ_BYTES);
     loop {
         let line = next_line(&mut input)?;
         if !line.trim().is_empty() {

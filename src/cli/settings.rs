@@ -149,8 +149,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Show(arguments) => show(arguments),
         Command::Set(arguments) => set::run(arguments),
-        Command::Preset(ToPreset { preset, host }) => to_preset(host, *preset),
-        Command::Rule(OfRule { rule, mode, host }) => to_rule_mode(host, *rule, *mode),
+        Command::Preset(ToPreset { preset, host }) => apply_preset(host, *preset),
+        Command::Rule(OfRule { rule, mode, host }) => set_rule_mode(host, *rule, *mode),
         Command::Mode(ToMode { mode, host }) => change(
             host,
             |patch| patch.mode = Some(mode.as_str().into()),
@@ -185,7 +185,7 @@ fn confirm(host: &Host) -> Result<(), Failure> {
     Ok(())
 }
 
-fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> {
+fn set_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> {
     let rule = rule.name();
     let mode = mode.name();
     change(
@@ -195,7 +195,7 @@ fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> 
     )
 }
 
-fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
+fn apply_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
     let draft = |_: IgnoredAny| {
         Ok(PutPreset {
             preset: preset.name().into(),
@@ -217,7 +217,7 @@ fn webhook(
 ) -> Result<(), Failure> {
     // Set the URL first, since it is the only part that can be refused.
     if let Some(url) = url {
-        to_webhook(host, url)?;
+        set_webhook(host, url)?;
     }
     if let Some(form) = form {
         let body = PutNotifications {
@@ -234,7 +234,7 @@ fn webhook(
     }
 }
 
-fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
+fn set_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let new_url = if url == "off" { "" } else { url };
     let shortened_url =
         projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
@@ -277,7 +277,7 @@ fn geo(
         host,
     }: &ToGeo,
 ) -> Result<(), Failure> {
-    to_countries(
+    set_countries(
         host,
         if *confirm {
             "/settings/firewall?confirm=true"
@@ -295,7 +295,7 @@ struct Countries {
     geo: Received<GeoProtection>,
 }
 
-fn to_countries(
+fn set_countries(
     host: &Host,
     path: &str,
     policy: &str,
@@ -347,7 +347,7 @@ fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
 /// The countries that get through, as text.
 pub(crate) fn countries_of(geo: &GeoProtection) -> String {
     let countries = if geo.enabled {
-        format!("{} {}", geo.policy, listed(&geo.countries))
+        format!("{} {}", geo.policy, join_or_none(&geo.countries))
     } else {
         "off".to_owned()
     };
@@ -392,16 +392,16 @@ fn text(settings: &FirewallSettings) -> Vec<String> {
         version,
     } = settings;
     let mut lines = vec![
-        format!("sip_ports: {}", listed(sip_ports.iter().map(port_range))),
+        format!("sip_ports: {}", join_or_none(sip_ports.iter().map(port_range))),
         format!("bad_registrations_per_minute: {bad_registrations_per_minute}"),
-        format!("block_seconds: {}", listed(block_seconds)),
+        format!("block_seconds: {}", join_or_none(block_seconds)),
         format!("block_threshold: {block_threshold}"),
-        format!("blocked_user_agents: {}", listed(blocked_user_agents)),
+        format!("blocked_user_agents: {}", join_or_none(blocked_user_agents)),
         format!("mode: {mode}"),
         format!("block_scope: {block_scope}"),
         format!("geo: {}", countries_of(geo)),
         format!("feed_quorum: {feed_quorum}"),
-        format!("webhook: {}", listed([webhook])),
+        format!("webhook: {}", join_or_none([webhook])),
     ];
     lines.extend(
         rules
@@ -409,14 +409,14 @@ fn text(settings: &FirewallSettings) -> Vec<String> {
             .map(|(rule, mode)| format!("rule {rule}: {mode}")),
     );
     lines.extend([
-        format!("preset: {}", listed(preset)),
+        format!("preset: {}", join_or_none(preset)),
         format!("version: {version}"),
     ]);
     lines
 }
 
 /// Values with commas between them, or `none`.
-fn listed(values: impl IntoIterator<Item: ToString>) -> String {
+fn join_or_none(values: impl IntoIterator<Item: ToString>) -> String {
     let text = values
         .into_iter()
         .map(|value| value.to_string())

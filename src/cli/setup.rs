@@ -25,7 +25,7 @@ use std::path::Path;
 use anyhow::Context;
 use api_types::cluster::Cluster;
 use config::Config;
-use config::installation::{InstallError, Installation, USUAL_STATE};
+use config::installation::{InstallError, Installation, DEFAULT_STATE_DIR};
 use log_format::ids::HostId;
 use serde_json::{Map, Value};
 
@@ -34,16 +34,16 @@ pub use self::arguments::Arguments;
 use self::identity::Identity;
 use self::prompter::Prompter;
 use super::finding::{Health, report};
-use super::host::USUAL_CONFIG;
+use super::host::DEFAULT_CONFIG_PATH;
 use super::{Failure, Format, Host, check, cluster, output, print, requests};
 
 /// The marker of an unfinished setup. It exists from when a new host's first file is written until
 /// setup has printed its last line.
-const UNFINISHED: &str = "/etc/palisade/setup-unfinished";
+const UNFINISHED_MARKER: &str = "/etc/palisade/setup-unfinished";
 const UNIT: &str = "palisade.service";
 /// The default number of invited hosts. With the first host, they make the three that a failover
 /// needs.
-const USUAL_INVITED: u8 = 2;
+const DEFAULT_INVITED_HOSTS: u8 = 2;
 
 /// What a run has done, for its last lines and its JSON.
 #[derive(Default)]
@@ -90,7 +90,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         return install(&installation, folder);
     }
     let options = &arguments.given;
-    if options.witness && (options.needs_service() || arguments::wanted(&options.devices).is_some())
+    if options.witness && (options.needs_service() || arguments::unless_none(&options.devices).is_some())
     {
         let advice = "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
         return Err(Failure::Usage(advice.to_owned()));
@@ -103,13 +103,13 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         return install(&installation, &staging);
     }
     let mut outcome = Outcome::default();
-    let result = output::aside(|| match why_no_service(arguments) {
+    let result = output::without_recording_result(|| match why_no_service(arguments) {
         None if options.witness => witness(arguments, &installation, &mut outcome),
-        None => whole_host(arguments, &installation, &mut outcome),
+        None => set_up_whole_host(arguments, &installation, &mut outcome),
         Some(reason) if arguments.given.needs_service() => Err(Failure::Refused(format!(
             "{reason}, so setup only writes the host's files; leave out the options for servers and for the first host"
         ))),
-        Some(_) => only_files(arguments, &installation, &mut outcome),
+        Some(_) => set_up_files_only(arguments, &installation, &mut outcome),
     });
     if result.is_ok() && outcome.changes.is_empty() {
         println!("Nothing was changed.");
@@ -121,7 +121,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn why_no_service(arguments: &Arguments) -> Option<&'static str> {
-    if arguments.config != Path::new(USUAL_CONFIG) || arguments.state != Path::new(USUAL_STATE) {
+    if arguments.config != Path::new(DEFAULT_CONFIG_PATH) || arguments.state != Path::new(DEFAULT_STATE_DIR) {
         Some("the service does not use this --config or --state")
     } else if !rustix::process::geteuid().is_root() {
         Some("you are not root")
@@ -134,7 +134,7 @@ fn why_no_service(arguments: &Arguments) -> Option<&'static str> {
     }
 }
 
-fn only_files(
+fn set_up_files_only(
     arguments: &Arguments,
     installation: &Installation,
     outcome: &mut Outcome,
@@ -187,7 +187,7 @@ fn is_witness(host: &Host) -> Result<bool, Failure> {
         .any(|row| row.this && row.witness))
 }
 
-fn whole_host(
+fn set_up_whole_host(
     arguments: &Arguments,
     installation: &Installation,
     outcome: &mut Outcome,
@@ -220,7 +220,7 @@ fn whole_host(
         .try_for_each(|bridge| bridge.make(prompter, outcome))?;
     if let Some((identity, staging)) = new_host {
         machine::write(
-            Path::new(UNFINISHED),
+            Path::new(UNFINISHED_MARKER),
             "`palisade setup` finishes this host.\n",
         )?;
         identity.write(&staging)?;
@@ -234,20 +234,20 @@ fn whole_host(
     start(&config, &host, outcome)?;
     if !is_witness(&host)? {
         pool::make(disks, options, &host, outcome)?;
-    } else if arguments::wanted(&options.erase_disks).is_some() {
+    } else if arguments::unless_none(&options.erase_disks).is_some() {
         return Err(Failure::Refused(
             "this host is a witness, which has no pool".to_owned(),
         ));
     }
     let is_first = config.host == HostId::new(1);
     let prompter = if is_first { prompter } else { Prompter::Silent };
-    if is_first && Path::new(UNFINISHED).exists() {
-        first_host::take_time_zone(&host, outcome)?;
+    if is_first && Path::new(UNFINISHED_MARKER).exists() {
+        first_host::adopt_host_time_zone(&host, outcome)?;
     }
     home::take(
         options,
         prompter,
-        is_first && Path::new(UNFINISHED).exists(),
+        is_first && Path::new(UNFINISHED_MARKER).exists(),
         &host,
         outcome,
     )?;
@@ -261,17 +261,17 @@ fn whole_host(
     let console = host.client()?.console_url().to_owned();
     println!("The console of {}: {console}", config.name);
     outcome.set("console", console);
-    if Path::new(UNFINISHED).exists() {
+    if Path::new(UNFINISHED_MARKER).exists() {
         if is_first {
             first_host::print_first_sign_in(&host, outcome)?;
         }
         let invited = options
             .invite
-            .unwrap_or(if is_first { USUAL_INVITED } else { 0 });
+            .unwrap_or(if is_first { DEFAULT_INVITED_HOSTS } else { 0 });
         if invited > 0 {
             outcome.set("join", cluster::invite(&host, invited)?);
         }
-        fs::remove_file(UNFINISHED).with_context(|| format!("remove {UNFINISHED}"))?;
+        fs::remove_file(UNFINISHED_MARKER).with_context(|| format!("remove {UNFINISHED_MARKER}"))?;
         outcome.changes.push("finished the host".to_owned());
     }
     Ok(())
@@ -288,7 +288,7 @@ fn is_set_up(
     }
     let exists = installation.configuration().exists();
     if exists {
-        identity::compare(
+        identity::check_options_match_host(
             &arguments.given,
             &config::load(installation.configuration())?,
         )?;
@@ -359,7 +359,7 @@ pub(crate) fn install(installation: &Installation, folder: &Path) -> Result<(), 
 }
 
 fn print_how_to_start(file: &Path) {
-    if file == Path::new(USUAL_CONFIG) {
+    if file == Path::new(DEFAULT_CONFIG_PATH) {
         println!("Start it with `systemctl enable --now palisade`.");
     } else {
         println!(

@@ -146,7 +146,7 @@ impl StatusResponses {
         &self.cluster.hosts
     }
 
-    fn dropping(&self) -> usize {
+    fn dropping_host_count(&self) -> usize {
         self.hosts()
             .iter()
             .filter(|host| is_heard(host) && host.firewall.mode == FirewallMode::Enforcing)
@@ -179,7 +179,7 @@ impl StatusResponses {
             now: &self.cluster.now,
             leader: &self.cluster.leader,
             mode: &self.summary.mode,
-            hosts_dropping: self.dropping(),
+            hosts_dropping: self.dropping_host_count(),
             attacks,
             blocked_now,
             geo: RawResponses::of(&self.settings)?.geo,
@@ -262,7 +262,7 @@ impl StatusResponses {
     fn headline(&self) -> String {
         let protecting = || self.hosts().iter().filter(|host| !host.witness);
         let host_count = protecting().count();
-        let dropping = self.dropping();
+        let dropping = self.dropping_host_count();
         let silent = protecting().filter(|host| !is_heard(host)).count();
         let hosts = counted(host_count as u64, "host", "hosts");
         let bypassed = protecting().filter(|host| self.is_bypassed(host)).count();

@@ -203,7 +203,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
     /// Prints rows as they come.
     pub fn printer(&self) -> Printer<N> {
         Printer {
-            held: vec![self.headings.map(str::to_owned)],
+            buffered_rows: vec![self.headings.map(str::to_owned)],
             widths: [0; N],
             empty: Some(self.empty),
         }
@@ -227,14 +227,14 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
 
     fn aligned(&self, cells: Vec<[String; N]>) -> Vec<String> {
         let mut rows = vec![self.headings.map(str::to_owned)];
-        rows.extend(cells.into_iter().map(|row| row.map(shown)));
-        lined_up(&rows, &mut [0; N])
+        rows.extend(cells.into_iter().map(|row| row.map(display_cell)));
+        align_rows(&rows, &mut [0; N])
     }
 }
 
 /// Prints a table of any length in constant memory. A column widens when a later cell needs it.
 pub struct Printer<const N: usize> {
-    held: Vec<[String; N]>,
+    buffered_rows: Vec<[String; N]>,
     widths: [usize; N],
     /// The line for an empty list, until a row has come.
     empty: Option<&'static str>,
@@ -243,28 +243,28 @@ pub struct Printer<const N: usize> {
 impl<const N: usize> Printer<N> {
     pub fn add(&mut self, row: [String; N]) {
         self.empty = None;
-        self.held.push(row.map(shown));
-        if self.held.len() > ROWS_AT_ONCE {
-            self.print_held();
+        self.buffered_rows.push(row.map(display_cell));
+        if self.buffered_rows.len() > ROWS_AT_ONCE {
+            self.flush_rows();
         }
     }
 
     pub fn finish(mut self) {
         match self.empty {
             Some(line) => println!("{line}"),
-            None => self.print_held(),
+            None => self.flush_rows(),
         }
     }
 
-    fn print_held(&mut self) {
-        for line in lined_up(&self.held, &mut self.widths) {
+    fn flush_rows(&mut self) {
+        for line in align_rows(&self.buffered_rows, &mut self.widths) {
             println!("{line}");
         }
-        self.held.clear();
+        self.buffered_rows.clear();
     }
 }
 
-fn shown(cell: String) -> String {
+fn display_cell(cell: String) -> String {
     if cell.is_empty() {
         "-".to_owned()
     } else {
@@ -273,7 +273,7 @@ fn shown(cell: String) -> String {
 }
 
 /// The lines of these rows, after `widths` has grown to hold them.
-fn lined_up<const N: usize>(rows: &[[String; N]], widths: &mut [usize; N]) -> Vec<String> {
+fn align_rows<const N: usize>(rows: &[[String; N]], widths: &mut [usize; N]) -> Vec<String> {
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = cell.chars().count().max(*width);

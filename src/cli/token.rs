@@ -12,8 +12,8 @@ use super::print::{self, or_never, plain};
 use super::table::{Table, all_pages, joined};
 use super::{Failure, Format, Host, requests};
 
-const OWN: &str = "/me/tokens";
-const EVERY: &str = "/tokens";
+const OWN_TOKENS_PATH: &str = "/me/tokens";
+const ALL_TOKENS_PATH: &str = "/tokens";
 
 const TABLE: Table<ApiToken, 7> = Table {
     headings: [
@@ -110,7 +110,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             host,
         } => {
             let path = if *all || (user.is_none() && caller(host)?.is_none()) {
-                EVERY.to_owned()
+                ALL_TOKENS_PATH.to_owned()
             } else {
                 Owner::find(host, user.as_deref())?.tokens
             };
@@ -121,9 +121,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         } => {
             let id = id_of(id)?;
             let tokens = if requests::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) {
-                EVERY
+                ALL_TOKENS_PATH
             } else {
-                OWN
+                OWN_TOKENS_PATH
             };
             requests::send_empty::<Written>(host, "DELETE", &format!("{tokens}/{id}"))?;
             println!("revoked token {id}");
@@ -209,7 +209,7 @@ impl Owner {
         };
         let is_own = caller.as_ref() == Some(&email);
         let tokens = if is_own {
-            OWN.to_owned()
+            OWN_TOKENS_PATH.to_owned()
         } else {
             format!("/users/{}/tokens", escaped(&email))
         };

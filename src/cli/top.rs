@@ -12,7 +12,7 @@ use super::table::{Table, each_item, joined};
 use super::{Failure, Format, Host, output};
 
 /// The default number of rows when one table is shown.
-const USUAL_LIMIT: u64 = 20;
+const DEFAULT_LIMIT: u64 = 20;
 /// The default number of rows of each table when all four are shown.
 const OVERVIEW_LIMIT: u64 = 5;
 
@@ -140,7 +140,7 @@ pub fn run(
         println!("{} {}", counted(total, "attack", "attacks"), search.words());
     }
     let limit = limit.unwrap_or(if by.is_some() {
-        USUAL_LIMIT
+        DEFAULT_LIMIT
     } else {
         OVERVIEW_LIMIT
     });

@@ -41,7 +41,7 @@ impl Period {
     }
 
     /// Describes the period in words, so that the reader sees how the arguments were understood.
-    pub fn words(&self) -> Option<String> {
+    pub fn describe(&self) -> Option<String> {
         match [self.since, self.until].map(|time| time.map(moment)) {
             [Some(since), Some(until)] => Some(format!("from {since} to {until}")),
             [Some(since), None] => Some(format!("since {since}")),
@@ -95,7 +95,7 @@ fn read(text: &str, now: Timestamp) -> Result<Span, String> {
 }
 
 /// Formats a time for the API with all its digits; the usual format stops at microseconds.
-pub fn exact(time: Timestamp) -> String {
+pub fn format_with_nanoseconds(time: Timestamp) -> String {
     time.to_string()
         .replace('Z', &format!("{:03}Z", time.nanos() % 1_000))
 }
@@ -128,7 +128,7 @@ mod tests {
                 expected,
                 "{text}"
             );
-            assert_eq!(Timestamp::parse(&exact(expected[1])), Some(expected[1]));
+            assert_eq!(Timestamp::parse(&format_with_nanoseconds(expected[1])), Some(expected[1]));
         }
         for input in ["", "3", "ago", "01/02/2026", "tomorrow"] {
             assert!(

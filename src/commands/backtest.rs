@@ -76,7 +76,7 @@ fn live(
     let host = &arguments.host;
     let current: FirewallSettings = requests::get(host, "/settings/firewall")?;
     let body = request(
-        &overrides.over(&judging(&current), Timestamp::default())?,
+        &overrides.over(&blocking_settings(&current), Timestamp::default())?,
         &current,
     );
     let since = arguments
@@ -92,7 +92,7 @@ fn live(
 }
 
 /// The host's settings that decide who is blocked; the others have their defaults.
-fn judging(current: &FirewallSettings) -> Settings {
+fn blocking_settings(current: &FirewallSettings) -> Settings {
     let rules = current.rules.iter();
     let modes = rules.filter_map(|(rule, mode)| {
         Some((Rule::from_name(rule)?, RuleMode::from_name(mode.as_str())?))
@@ -138,7 +138,7 @@ fn offline(
     let log = LogView::open(&StdDisk, data)
         .with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.since, "--since")?;
-    let result = judge(&log, arguments.since, overrides)?;
+    let result = run_backtest(&log, arguments.since, overrides)?;
     Ok(api::offline::backtested(&result.was, &result.would, result.since, result.until).into())
 }
 
@@ -149,7 +149,7 @@ struct BacktestResult {
     until: Timestamp,
 }
 
-fn judge(
+fn run_backtest(
     log: &LogView<StdDisk>,
     since: Option<Until>,
     overrides: &PolicyOverrides,
@@ -314,7 +314,7 @@ mod tests {
     fn settings_survive_a_round_trip() {
         let settings = Settings::default();
         let sent = serde_json::to_value(request(&settings, &FirewallSettings::default())).unwrap();
-        assert_eq!(judging(&serde_json::from_value(sent).unwrap()), settings);
+        assert_eq!(blocking_settings(&serde_json::from_value(sent).unwrap()), settings);
     }
 
     #[test]

@@ -17,7 +17,7 @@ use super::vocabulary;
 /// The exit code with which the scripts let their shell complete the name of a file.
 const WANTS_FILE: u8 = 10;
 /// The substrings of a value's name that mark the value as a file.
-const FILES: [&str; 6] = ["FILE", "DIR", "FOLDER", "PATH", "SOURCE", "DESTINATION"];
+const FILE_VALUE_NAMES: [&str; 6] = ["FILE", "DIR", "FOLDER", "PATH", "SOURCE", "DESTINATION"];
 
 #[derive(Args)]
 pub(super) struct Script {
@@ -78,7 +78,7 @@ pub(super) fn propose(
     words.extend(option.map(OsString::from));
     let (fixed_prefix, partial_word) =
         last.split_at(last.rfind(['=', ',']).map_or(0, |index| index + 1));
-    let proposals = match wanted(program, &words, partial_word) {
+    let proposals = match candidates_for(program, &words, partial_word) {
         Candidates::Words(words) => words,
         Candidates::Names(kind) => names::fetch(kind, &words),
         Candidates::File => return Err(Failure::Command(WANTS_FILE)),
@@ -116,7 +116,7 @@ fn rejoined(split_words: &[OsString]) -> Vec<OsString> {
     words
 }
 
-fn wanted(program: &Command, before: &[OsString], partial_word: &str) -> Candidates {
+fn candidates_for(program: &Command, before: &[OsString], partial_word: &str) -> Candidates {
     let line = Line::read(program, before);
     let wants_verb = line.rest.is_empty() && line.takes_verb();
     let Line {
@@ -162,12 +162,12 @@ fn wanted(program: &Command, before: &[OsString], partial_word: &str) -> Candida
                 .filter(|subcommand| !subcommand.is_hide_set());
             let implied_verbs = implied
                 .iter()
-                .map(|verb| described(verb, command.get_about()));
+                .map(|verb| with_description(verb, command.get_about()));
             Candidates::Words(
                 implied_verbs
                     .chain(
                         listed.map(|subcommand| {
-                            described(subcommand.get_name(), subcommand.get_about())
+                            with_description(subcommand.get_name(), subcommand.get_about())
                         }),
                     )
                     .collect(),
@@ -187,7 +187,7 @@ fn option_words(command: &Command) -> Vec<String> {
         .get_arguments()
         .filter(|option| !option.is_hide_set());
     let words = visible_options.filter_map(|option| {
-        Some(described(
+        Some(with_description(
             &format!("--{}", option.get_long()?),
             option.get_help(),
         ))
@@ -195,7 +195,7 @@ fn option_words(command: &Command) -> Vec<String> {
     words.chain(["--help\tPrint help".to_owned()]).collect()
 }
 
-fn described(word: &str, about: Option<&clap::builder::StyledStr>) -> String {
+fn with_description(word: &str, about: Option<&clap::builder::StyledStr>) -> String {
     let about = about.map(ToString::to_string).unwrap_or_default();
     format!("{word}\t{}", about.lines().next().unwrap_or_default())
 }
@@ -213,7 +213,7 @@ fn values(argument: &Arg, path: &str) -> Candidates {
     );
     match names::kind(path, argument.get_id().as_str(), value) {
         Some(kind) if listed.is_empty() => Candidates::Names(kind),
-        None if FILES.iter().any(|part| value.contains(part)) => Candidates::File,
+        None if FILE_VALUE_NAMES.iter().any(|part| value.contains(part)) => Candidates::File,
         Some(_) | None => Candidates::Words(listed),
     }
 }
@@ -246,7 +246,7 @@ mod tests {
             ("blocks --customer", Kind::Customers),
         ] {
             assert_eq!(
-                wanted(&program, &words(line), ""),
+                candidates_for(&program, &words(line), ""),
                 Candidates::Names(kind),
                 "{line}"
             );
@@ -259,7 +259,7 @@ mod tests {
             "server exec a --",
         ] {
             assert_eq!(
-                wanted(&program, &words(line), ""),
+                candidates_for(&program, &words(line), ""),
                 Candidates::Words(Vec::new()),
                 "{line}"
             );
@@ -271,7 +271,7 @@ mod tests {
             "deny import",
         ] {
             assert_eq!(
-                wanted(&program, &words(line), ""),
+                candidates_for(&program, &words(line), ""),
                 Candidates::File,
                 "{line}"
             );
@@ -288,7 +288,7 @@ mod tests {
             ("block", "-", "--for\t"),
             ("blocks --format", "", "jsonl"),
         ] {
-            let Candidates::Words(found) = wanted(&program, &words(line), partial_word) else {
+            let Candidates::Words(found) = candidates_for(&program, &words(line), partial_word) else {
                 panic!("{line}")
             };
             assert!(

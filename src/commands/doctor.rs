@@ -73,7 +73,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let firewall_preview = config
         .as_ref()
         .filter(|config| config.firewall.enabled)
-        .map(covered)
+        .map(preview_firewall)
         .transpose()?;
     let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
     let this_host = hosts.iter().find(|host| host.this);
@@ -139,7 +139,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 /// The devices that the firewall of a configuration would cover on this machine.
-fn covered(config: &Config) -> anyhow::Result<Preview> {
+fn preview_firewall(config: &Config) -> anyhow::Result<Preview> {
     let layout = firewall_layout(&config.firewall).context("firewall configuration")?;
     Ok(firewall::preview(&suited_to_bridges(layout, config))?)
 }

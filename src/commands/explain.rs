@@ -139,7 +139,7 @@ fn text(explained: &Explanation) -> Vec<String> {
         "Notes",
         &explained.notes,
         explained.notes_total,
-        noted,
+        note_line,
     ));
     lines
 }
@@ -245,7 +245,7 @@ fn attack(attack_record: &Attack) -> String {
     )
 }
 
-fn noted(note: &Note) -> String {
+fn note_line(note: &Note) -> String {
     let Note {
         at: Time(at),
         kind,

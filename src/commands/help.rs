@@ -93,7 +93,7 @@ const NAMED_OBJECTS: [(&str, &str); 6] = [
 /// One example on each line. It belongs to the command that its first words name.
 pub(super) const EXAMPLES: &str = include_str!("examples.txt");
 /// How many examples of its subcommands a command such as `server` shows.
-const MAX_BORROWED: usize = 3;
+const MAX_SUBCOMMAND_EXAMPLES: usize = 3;
 const PROGRAM_EXAMPLES: [&str; 3] = [
     "palisade status",
     "palisade block 203.0.113.7 --for 1h",
@@ -172,7 +172,7 @@ pub(super) fn examples(command: &Command, path: &str) -> Vec<&'static str> {
         Some((line, command.find_subcommand(next).is_none()))
     });
     if command.is_subcommand_required_set() {
-        return matching.map(|(line, _)| line).take(MAX_BORROWED).collect();
+        return matching.map(|(line, _)| line).take(MAX_SUBCOMMAND_EXAMPLES).collect();
     }
     matching
         .filter_map(|(line, is_own)| is_own.then_some(line))

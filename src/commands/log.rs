@@ -135,7 +135,7 @@ impl fmt::Display for Until {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Index(index) => write!(f, "{index}"),
-            Self::Time(time) => f.write_str(&when::exact(*time)),
+            Self::Time(time) => f.write_str(&when::format_with_nanoseconds(*time)),
         }
     }
 }

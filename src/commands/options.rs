@@ -26,7 +26,7 @@ pub(super) const WITHOUT_RESULT: [(&str, &str); 10] = [
 
 /// The commands that a host may refuse as harmful, other than those that declare their own
 /// `--confirm`.
-const NAMING_HARM: [&str; 6] = [
+const COMMANDS_NEEDING_CONFIRM: [&str; 6] = [
     "calls keep",
     "settings set",
     "customer suspend",
@@ -36,7 +36,7 @@ const NAMING_HARM: [&str; 6] = [
 ];
 
 /// The options with a value that may stand in front of a command.
-const MOVABLE: [&str; 5] = ["--config", "--format", "--server", "--ca", "--token-file"];
+const LEADING_OPTIONS: [&str; 5] = ["--config", "--format", "--server", "--ca", "--token-file"];
 const YES: &str = "--yes";
 
 /// Describes the options in the program's own help.
@@ -63,7 +63,7 @@ pub(super) fn add_missing(command: Command, path: &str) -> Command {
         Some(config().hide(true)),
         Some(yes().hide(true)),
         has_result.then(format),
-        NAMING_HARM.contains(&path).then(confirm),
+        COMMANDS_NEEDING_CONFIRM.contains(&path).then(confirm),
     ];
     let is_missing = |new: &Arg| find(&command, new.get_id().as_str()).is_none();
     let missing = Vec::from_iter(wanted.into_iter().flatten().filter(is_missing));
@@ -143,11 +143,11 @@ impl<'a> Line<'a> {
             } else if text == YES
                 || text
                     .split_once('=')
-                    .is_some_and(|(name, _)| MOVABLE.contains(&name))
+                    .is_some_and(|(name, _)| LEADING_OPTIONS.contains(&name))
             {
                 line.options.push(word.clone());
                 line.rest = after;
-            } else if MOVABLE.contains(&&*text)
+            } else if LEADING_OPTIONS.contains(&&*text)
                 && let Some((value, after)) = after.split_first()
             {
                 line.options.extend([word.clone(), value.clone()]);

@@ -11,7 +11,7 @@ use actuators::firewall::Firewall;
 use actuators::system;
 use anyhow::Context;
 use clap::Args;
-use cli::host::USUAL_CONFIG;
+use cli::host::DEFAULT_CONFIG_PATH;
 use cli::{Failure, output};
 use log_format::event::{EnforcementMode, Text};
 use node::panic_open::{self, Switch};
@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     #[arg(long, default_value = "", hide_default_value = true)]
     note: String,
     /// Configuration file of a host that runs on this machine
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
     config: PathBuf,
 }
 
@@ -73,13 +73,13 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     if *end {
         println!(
             "this host drops blocked addresses again within {} s, if it is running and not excluded from protection",
-            panic_open::LOOK_EVERY.as_secs()
+            panic_open::POLL_INTERVAL.as_secs()
         );
         return Ok(());
     }
     // The kernel is changed here as well, because the host may be stopped or may hang.
     let layout = firewall_layout(&config.firewall).context("firewall configuration")?;
-    Firewall::take_out(&layout).map_err(anyhow::Error::from)?;
+    Firewall::remove_table(&layout).map_err(anyhow::Error::from)?;
     println!("this host drops nothing any more; `palisade panic-open --end` undoes that");
     Ok(())
 }

@@ -136,7 +136,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
         }
         if let Some(envelope) = envelope {
             if state::has_expired(&envelope) {
-                return Err(expired(log, until, entry.index, last));
+                return Err(expired_error(log, until, entry.index, last));
             }
             folded.fold(entry.index, &envelope);
         }
@@ -159,7 +159,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
 }
 
 /// The error for a requested time whose events have expired from the entry `first` on.
-fn expired(
+fn expired_error(
     log: &LogView<StdDisk>,
     until: Option<Until>,
     first: LogIndex,

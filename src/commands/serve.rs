@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use cli::Failure;
-use cli::host::USUAL_CONFIG;
+use cli::host::DEFAULT_CONFIG_PATH;
 use cli::print::try_line;
 use palisade::runtime;
 use tracing::Level;
@@ -19,7 +19,7 @@ use super::doctor::NO_CONSOLE;
 #[derive(Args)]
 pub(super) struct Arguments {
     /// Configuration file of this host
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
     config: PathBuf,
     /// Log level: error, warn, info, debug or trace; also per module, as in info,consensus=debug
     #[arg(long, value_name = "FILTER", default_value = "info")]

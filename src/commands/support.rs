@@ -20,7 +20,7 @@ use std::time::Duration;
 use actuators::system::{self, now};
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
-use cli::host::USUAL_CONFIG;
+use cli::host::DEFAULT_CONFIG_PATH;
 use cli::{Failure, address, output};
 use log_format::ids::CommandId;
 use log_format::time::Timestamp;
@@ -34,9 +34,9 @@ const UNIT: &str = "palisade-support";
 const FOLDER: &str = "/run/palisade-support";
 const SSHD: &str = "/usr/sbin/sshd";
 /// The maximum duration of support access. For longer access, create an account.
-const LONGEST: Duration = Duration::from_secs(7 * 86_400);
+const MAX_DURATION: Duration = Duration::from_secs(7 * 86_400);
 /// The maximum number of bytes that are read from a key file. The longest RSA key has 3 KB.
-const LONGEST_KEY: u64 = 16_384;
+const MAX_KEY_BYTES: u64 = 16_384;
 /// How often, and how many times, to check whether OpenSSH listens.
 const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const START_POLLS: usize = 1_200;
@@ -73,7 +73,7 @@ pub(super) struct Open {
     #[arg(long, value_name = "NAME", default_value = "root", value_parser = files::account)]
     user: String,
     /// Configuration file of the host whose audit log records it
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
     config: PathBuf,
 }
 
@@ -120,7 +120,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 fn open(arguments: &Open) -> Result<(), Failure> {
     let (key, fingerprint) = read_key(&arguments.key)?;
     let account = arguments.user.clone();
-    if output("id", &[&account]).is_err() {
+    if run_program("id", &[&account]).is_err() {
         return Err(Failure::Usage(format!(
             "'{account}' is not an account of this machine, such as root"
         )));
@@ -150,12 +150,12 @@ fn open(arguments: &Open) -> Result<(), Failure> {
         .write(&key)
         .and_then(|()| opening.note(Step::Open, administrator(), None));
     if let Err(error) = started.and_then(|()| start(arguments.length)) {
-        drop(output("systemctl", &["stop", UNIT]));
+        drop(run_program("systemctl", &["stop", UNIT]));
         drop(fs::remove_dir_all(FOLDER));
         return Err(error.into());
     }
     opening.print();
-    if let Ok(host_key) = output(
+    if let Ok(host_key) = run_program(
         "ssh-keygen",
         &["-l", "-f", "/etc/ssh/ssh_host_ed25519_key.pub"],
     ) {
@@ -170,12 +170,12 @@ fn read_key(path: &Path) -> Result<(String, String), Failure> {
     let key_error = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
     let text = config::text_file::read(path)
         .map_err(|error| key_error(&format!("cannot be read: {error}")))?;
-    if text.len() as u64 > LONGEST_KEY {
+    if text.len() as u64 > MAX_KEY_BYTES {
         return Err(key_error("is too long for a public key"));
     }
     let key = files::public_key(&text).map_err(key_error)?;
     // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.
-    let fingerprint_output = output("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
+    let fingerprint_output = run_program("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
     match fingerprint_output
         .as_deref()
         .map(|fingerprint_output| fingerprint_output.split_whitespace().nth(1))
@@ -227,7 +227,7 @@ fn start(length: Duration) -> anyhow::Result<()> {
         .map(String::as_str)
         .chain([SSHD, "-D", "-e", "-f", &config])
         .collect();
-    output("systemd-run", &arguments)?;
+    run_program("systemd-run", &arguments)?;
     for _ in 0..START_POLLS {
         // OpenSSH writes this file once it listens.
         if file("sshd.pid").exists() {
@@ -245,7 +245,7 @@ fn start(length: Duration) -> anyhow::Result<()> {
 fn close() -> anyhow::Result<()> {
     // The name is only for the audit record, so support is closed even if it cannot be written.
     drop(fs::write(file("closed-by"), administrator()));
-    output("systemctl", &["stop", UNIT])?;
+    run_program("systemctl", &["stop", UNIT])?;
     output::set("open", &false);
     println!("remote support is closed, and its sessions have ended");
     Ok(())
@@ -349,7 +349,7 @@ impl Opening {
 
 fn length(text: &str) -> Result<Duration, String> {
     let length = Duration::from_secs(address::seconds(text)?);
-    if length <= LONGEST {
+    if length <= MAX_DURATION {
         Ok(length)
     } else {
         Err("support is open for 7d at most; use a time such as 4h".to_owned())
@@ -358,7 +358,7 @@ fn length(text: &str) -> Result<Duration, String> {
 
 /// Whether support is open. That includes the time in which the unit starts or stops.
 fn is_open() -> bool {
-    let state = output(
+    let state = run_program(
         "systemctl",
         &["show", "--property=ActiveState", "--value", UNIT],
     );
@@ -376,7 +376,7 @@ fn file(name: &str) -> PathBuf {
     Path::new(FOLDER).join(name)
 }
 
-fn output(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
+fn run_program(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
     let output = process::Command::new(program)
         .args(arguments)
         .output()

@@ -12,7 +12,7 @@ const VERBS: [(&str, Option<&str>); 5] = [
 ];
 
 /// The aliases of the nouns.
-const OTHER_NOUNS: [(&str, &[&str]); 18] = [
+const NOUN_ALIASES: [(&str, &[&str]); 18] = [
     ("server", &["servers"]),
     ("customer", &["customers"]),
     ("host", &["hosts"]),
@@ -34,7 +34,7 @@ const OTHER_NOUNS: [(&str, &[&str]); 18] = [
 ];
 
 /// The nouns that need no verb, with the verbs that say what they do.
-const IMPLIED: [(&str, &[&str]); 10] = [
+const IMPLIED_VERBS: [(&str, &[&str]); 10] = [
     ("alerts", &["list"]),
     ("allow", &["add"]),
     ("attacks", &["list"]),
@@ -52,7 +52,7 @@ const ADVICE: &str = include_str!("verbs.txt");
 
 /// Adds the hidden aliases of a noun or a verb.
 pub(super) fn add_aliases(command: Command, path: &str) -> Command {
-    let nouns = OTHER_NOUNS
+    let nouns = NOUN_ALIASES
         .iter()
         .filter(|(noun, _)| *noun == path)
         .flat_map(|(_, aliases)| *aliases);
@@ -66,7 +66,7 @@ pub(super) fn add_aliases(command: Command, path: &str) -> Command {
 /// Whether `word` is `noun` or one of its aliases.
 pub(super) fn means(word: &str, noun: &str) -> bool {
     word == noun
-        || OTHER_NOUNS
+        || NOUN_ALIASES
             .iter()
             .any(|(candidate, aliases)| *candidate == noun && aliases.contains(&word))
 }
@@ -80,7 +80,7 @@ fn verb_of(word: &str) -> Option<&'static str> {
 
 /// The verbs that may be left out behind a noun, such as `list` behind `alerts`.
 pub(super) fn implied(noun: &str) -> &'static [&'static str] {
-    IMPLIED
+    IMPLIED_VERBS
         .iter()
         .find(|(candidate, _)| *candidate == noun)
         .map_or(&[], |(_, verbs)| verbs)

@@ -29,7 +29,7 @@ use crate::secret_files::wrapping_key;
 use crate::{Config, ConfigError, rewrite};
 
 /// The default folder for the files that the service changes.
-pub const USUAL_STATE: &str = "/var/lib/palisade";
+pub const DEFAULT_STATE_DIR: &str = "/var/lib/palisade";
 /// The maximum depth of folders that is followed. A data directory has three levels.
 const MAX_DEPTH: usize = 8;
 
@@ -397,7 +397,7 @@ fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
     DirBuilder::new().mode(0o700).create(to)?;
     for entry in fs::read_dir(from)? {
         let name = entry?.file_name();
-        copy(&from.join(&name), &to.join(&name), deeper(depth)?)?;
+        copy(&from.join(&name), &to.join(&name), remaining_depth(depth)?)?;
     }
     Ok(())
 }
@@ -408,7 +408,7 @@ fn chown_tree(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()>
     let metadata = path.symlink_metadata()?;
     if metadata.is_dir() {
         for entry in fs::read_dir(path)? {
-            chown_tree(&entry?.path(), owner, deeper(depth)?)?;
+            chown_tree(&entry?.path(), owner, remaining_depth(depth)?)?;
         }
     }
     if metadata.uid() != owner.uid() {
@@ -417,7 +417,7 @@ fn chown_tree(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()>
     Ok(())
 }
 
-fn deeper(depth: usize) -> anyhow::Result<usize> {
+fn remaining_depth(depth: usize) -> anyhow::Result<usize> {
     depth
         .checked_sub(1)
         .ok_or_else(|| anyhow!("it has more than {MAX_DEPTH} levels of folders"))

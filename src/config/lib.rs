@@ -214,7 +214,7 @@ pub enum FurtherAddresses {
 impl FurtherAddresses {
     /// The default for a host at this address. A cluster on loopback addresses is meant to stay
     /// inside its machine, so it uses no further addresses.
-    const fn usual_at(address: IpAddr) -> Self {
+    const fn default_for(address: IpAddr) -> Self {
         if address.is_loopback() {
             Self::Off
         } else {

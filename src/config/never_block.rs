@@ -7,7 +7,7 @@ use projections::decide::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX};
 
 /// The maximum number of networks. Each is a range in a kernel set that is checked before all
 /// others.
-pub const MAX_NAMED: usize = 256;
+pub const MAX_NETWORKS: usize = 256;
 /// The maximum number of host names. Each is resolved every minute.
 pub const MAX_NAMES: usize = 64;
 

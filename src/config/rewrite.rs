@@ -98,7 +98,7 @@ pub fn for_another_cluster(
         ("cluster.ca_key", ca_key.as_ref()),
     ] {
         let Some(path) = path else { continue };
-        changes.push((path.span(), quoted(&marked(name, path.get_ref(), mark)?)));
+        changes.push((path.span(), quoted(&append_mark(name, path.get_ref(), mark)?)));
     }
     if ca_key.is_none() {
         let end = key.span().end;
@@ -107,7 +107,7 @@ pub fn for_another_cluster(
             format!("\nca_key = {}", quoted(&format!("ca-{mark}.key"))),
         ));
     }
-    Ok(replaced(text, changes))
+    Ok(apply_changes(text, changes))
 }
 
 /// Rewrites the configuration to use another data directory, and the [`KEY_FILES`] in the folder
@@ -133,11 +133,11 @@ pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, Rewrit
             None => (end..end, format!("\nca_key = {}", ca_key?)),
         },
     ];
-    Ok(replaced(text, changes))
+    Ok(apply_changes(text, changes))
 }
 
 /// Applies the changes from back to front, so that the remaining ranges stay valid.
-fn replaced(text: &str, mut changes: Vec<(Range<usize>, String)>) -> String {
+fn apply_changes(text: &str, mut changes: Vec<(Range<usize>, String)>) -> String {
     changes.sort_by_key(|(range, _)| std::cmp::Reverse((range.start, range.end)));
     let mut text = text.to_owned();
     for (range, new) in changes {
@@ -151,7 +151,7 @@ fn quoted(text: &str) -> String {
 }
 
 /// `ca.pem` becomes `ca-<mark>.pem`, `data` becomes `data-<mark>`.
-fn marked(key: &'static str, path: &str, mark: &str) -> Result<String, RewriteError> {
+fn append_mark(key: &'static str, path: &str, mark: &str) -> Result<String, RewriteError> {
     let path_error = || RewriteError::Path {
         key,
         path: path.to_owned(),

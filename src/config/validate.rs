@@ -313,7 +313,7 @@ impl Context<'_> {
             listen: section.listen.unwrap_or(this_host.address),
             further_addresses: section
                 .further_addresses
-                .unwrap_or(FurtherAddresses::usual_at(this_host.address.ip())),
+                .unwrap_or(FurtherAddresses::default_for(this_host.address.ip())),
             ca: self.resolve(&section.ca),
             certificate: self.resolve(&section.certificate),
             key: self.resolve(&section.key),
@@ -553,7 +553,7 @@ impl Context<'_> {
 
     fn selftest(&self, section: &SensorSection) -> Result<SelfTestConfig, ConfigError> {
         const KEY: &str = "sensor.protects";
-        if let Some(extra) = section.protects.get(never_block::MAX_NAMED) {
+        if let Some(extra) = section.protects.get(never_block::MAX_NETWORKS) {
             return Err(self.refuse(
                 KEY,
                 extra.span(),
@@ -686,7 +686,7 @@ impl Context<'_> {
         key: &'static str,
         texts: &[Spanned<String>],
     ) -> Result<BTreeSet<IpNet>, ConfigError> {
-        if let Some(extra) = texts.get(never_block::MAX_NAMED) {
+        if let Some(extra) = texts.get(never_block::MAX_NETWORKS) {
             return Err(self.refuse(
                 key,
                 extra.span(),

@@ -23,7 +23,7 @@ pub fn agent(bytes: &[u8]) {
                     .ok()
                     .flatten()
                     .unwrap_or_default();
-                let part = agent::decoded(&response, "buf-b64").unwrap_or_default();
+                let part = agent::decode_field(&response, "buf-b64").unwrap_or_default();
                 assert!(exit.output.len() + exit.errors.len() + part.len() <= bytes.len());
             }
             Err(error) => assert!(!agent::refusal(&error).detail.contains(char::is_control)),

@@ -91,7 +91,7 @@ impl<'a> Base<'a> {
 
     /// Fills an empty draft. After an error the draft is unusable.
     pub(crate) fn unpack(self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
-        close_volume(draft)?;
+        restrict_volume_to_root(draft)?;
         let rootfs = draft.join(ROOTFS);
         let launch = match self.origin {
             Origin::Template(archive) => archive.unpack(&Root::create(&rootfs)?, context)?,
@@ -133,7 +133,7 @@ pub(crate) fn fill(
     source: &VolumeSource<'_>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    close_volume(draft)?;
+    restrict_volume_to_root(draft)?;
     let rootfs = draft.join(ROOTFS);
     if let Contents::Template(name) = source.contents {
         if !layer::is_folder(&rootfs) {
@@ -165,7 +165,7 @@ pub(crate) fn copy_server(
     draft: &Path,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    close_volume(draft)?;
+    restrict_volume_to_root(draft)?;
     let launch = Launch::read(volume)?;
     let root = Root::create(&draft.join(ROOTFS))?;
     let top = folder::open(&volume.join(ROOTFS)).failed_to("open the server's root folder")?;
@@ -188,7 +188,7 @@ const fn is_image(contents: &Contents) -> bool {
 }
 
 /// Makes the volume inaccessible to the host's users, who must not run its set-user-id programs.
-fn close_volume(draft: &Path) -> Result<(), Problem> {
+fn restrict_volume_to_root(draft: &Path) -> Result<(), Problem> {
     std::os::unix::fs::chown(draft, Some(0), Some(0)).failed_to("close the volume")?;
     fs::set_permissions(draft, Permissions::from_mode(0o700)).failed_to("close the volume")
 }

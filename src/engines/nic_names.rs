@@ -19,9 +19,9 @@ const RECORD_FILE: &str = "card-names.json";
 /// The kernel's limit on the length of an interface name.
 const MAX_NAME_BYTES: usize = 15;
 /// The interface names that the kernel reserves.
-const RESERVED: [&str; 3] = ["lo", "all", "default"];
+const RESERVED_NAMES: [&str; 3] = ["lo", "all", "default"];
 /// The name prefixes of interfaces that the kernel or a program in the guest creates.
-const VIRTUAL: [&str; 21] = [
+const VIRTUAL_PREFIXES: [&str; 21] = [
     "tun",
     "tap",
     "wg",
@@ -45,7 +45,7 @@ const VIRTUAL: [&str; 21] = [
     "bonding_",
 ];
 /// The name prefixes that certainly belong to NICs.
-const PHYSICAL: [&str; 4] = ["en", "em", "eth", "bond"];
+const PHYSICAL_PREFIXES: [&str; 4] = ["en", "em", "eth", "bond"];
 /// Added to the number in a NIC's name if another NIC already has that name.
 const SPARE_OFFSET: u16 = 100;
 
@@ -67,7 +67,7 @@ impl FormerNic {
             };
             // Any other interface with a custom name may be a tunnel, so it does not count as a
             // NIC.
-            let is_nic = nics.is_empty() || PHYSICAL.iter().any(|prefix| name.starts_with(prefix));
+            let is_nic = nics.is_empty() || PHYSICAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
             if is_nic
                 && nics.len() < ServerSpec::MAX_NICS
                 && nics.iter().all(|nic| nic.name != name)
@@ -90,8 +90,8 @@ fn is_usable(name: &str) -> bool {
         && name
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
-        && !RESERVED.contains(&name)
-        && !VIRTUAL.iter().any(|prefix| name.starts_with(prefix))
+        && !RESERVED_NAMES.contains(&name)
+        && !VIRTUAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// The former names that NICs keep, by NIC number. They are fixed for one run of the container.

@@ -188,7 +188,7 @@ struct Activity {
 }
 
 /// Raises the limit of open files up to the hard limit. Each server needs a few descriptors.
-fn allow_open_files() {
+fn raise_open_files_limit() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     const OPEN_FILES: u64 = 16_384;
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
@@ -201,7 +201,7 @@ fn allow_open_files() {
 /// Runs the engine service in `directory`, for a host that runs as `user`. A service that already
 /// runs there is ended first. The process must exit when this function returns.
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
-    allow_open_files();
+    raise_open_files_limit();
     crate::lxc::user_limits::lift();
     let watchdog_feeder = WatchdogFeeder::start().failed_to("start a thread")?;
     let directory = folder::prepare(directory, user)?;

@@ -41,7 +41,7 @@ pub use contents::Content;
 pub(crate) use copy::copy_snapshot;
 pub use inbox::Inbox;
 pub(crate) use pools::folder_flaw;
-pub(crate) use pools::shared::parts_of;
+pub(crate) use pools::shared::split_image_pool;
 pub use pools::{MaintenanceWork, Pools};
 pub use qcow2::extents::Extent;
 pub(crate) use qcow2::stream::copy as copy_with_holes;

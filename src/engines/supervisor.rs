@@ -38,7 +38,7 @@ impl WatchdogFeeder {
     pub fn start() -> io::Result<Self> {
         let watchdog_feeder = Self::default();
         let [limit, pid] = ["WATCHDOG_USEC", "WATCHDOG_PID"].map(|name| std::env::var(name).ok());
-        if let Some(interval) = pause(limit.as_deref(), pid.as_deref(), std::process::id()) {
+        if let Some(interval) = ping_interval(limit.as_deref(), pid.as_deref(), std::process::id()) {
             let state = Arc::downgrade(&watchdog_feeder.0);
             thread::Builder::new()
                 .name("pulse".to_owned())
@@ -74,7 +74,7 @@ fn take_progress(state: &AtomicU8) -> bool {
 }
 
 /// The time between two pings; `None` if this process is not the watched one.
-fn pause(limit: Option<&str>, watched_pid: Option<&str>, own_pid: u32) -> Option<Duration> {
+fn ping_interval(limit: Option<&str>, watched_pid: Option<&str>, own_pid: u32) -> Option<Duration> {
     let limit = limit?
         .parse()
         .ok()
@@ -123,13 +123,13 @@ mod tests {
     fn only_the_watched_process_gives_signs() {
         for watched in [None, Some("7")] {
             assert_eq!(
-                pause(Some("20000000"), watched, 7),
+                ping_interval(Some("20000000"), watched, 7),
                 Some(Duration::from_secs(5))
             );
         }
-        assert_eq!(pause(Some("20000000"), Some("8"), 7), None);
+        assert_eq!(ping_interval(Some("20000000"), Some("8"), 7), None);
         assert_eq!(
-            [None, Some("0"), Some("soon")].map(|limit| pause(limit, None, 7)),
+            [None, Some("0"), Some("soon")].map(|limit| ping_interval(limit, None, 7)),
             [None; 3]
         );
     }

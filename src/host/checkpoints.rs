@@ -29,12 +29,12 @@ mod parts;
 /// The name of the checkpoint directory within the host's data directory.
 const DIRECTORY: &str = "projections.sled";
 /// The name of a new checkpoint directory while it is being written.
-const MAKING: &str = "projections.making";
+const NEW_DIRECTORY: &str = "projections.making";
 /// The name of an old directory while it is being removed, so that a half removed one is never
 /// opened.
-const DISCARDED: &str = "projections.discarded";
+const DISCARDED_DIRECTORY: &str = "projections.discarded";
 /// A marker file that exists while a starting host opens and reads the directory.
-const MARK: &str = "projections.opening";
+const OPENING_MARKER: &str = "projections.opening";
 /// Size of sled's cache: small, because checkpoints are written and read once.
 const CACHE_BYTES: u64 = 4 << 20;
 /// Maximum size of a value. A state is split into values that sled handles well.
@@ -75,7 +75,7 @@ pub enum CheckpointsError {
 
 /// Removes the checkpoints of a stopped host whose log is about to be changed.
 pub fn remove(data: &Path) -> std::io::Result<()> {
-    for name in [DIRECTORY, MAKING, DISCARDED] {
+    for name in [DIRECTORY, NEW_DIRECTORY, DISCARDED_DIRECTORY] {
         remove_directory(&data.join(name))?;
     }
     fs::File::open(data)?.sync_all()
@@ -103,15 +103,15 @@ impl Checkpoints {
             data: data.to_owned(),
             database: None,
         };
-        checkpoints.remove_leftover(MAKING);
-        checkpoints.remove_leftover(DISCARDED);
-        if checkpoints.path(MARK).exists() {
+        checkpoints.remove_leftover(NEW_DIRECTORY);
+        checkpoints.remove_leftover(DISCARDED_DIRECTORY);
+        if checkpoints.path(OPENING_MARKER).exists() {
             tracing::warn!(
                 "the last start crashed while opening the checkpoints; rebuilding them from the log"
             );
             checkpoints.discard();
         }
-        let marked = fs::write(checkpoints.path(MARK), b"");
+        let marked = fs::write(checkpoints.path(OPENING_MARKER), b"");
         if let Err(error) = marked {
             tracing::warn!(%error, "checkpoints are not used: cannot write the mark beside them");
             return (checkpoints, Folded::default());
@@ -130,7 +130,7 @@ impl Checkpoints {
     /// values, in memory and on the disk, and erased data must not stay. After an error the old
     /// directory remains.
     pub fn save(&mut self, folded: &Folded) -> Result<(), CheckpointsError> {
-        let new_directory = self.path(MAKING);
+        let new_directory = self.path(NEW_DIRECTORY);
         let replace_error = |source| CheckpointsError::Replace {
             path: new_directory.clone(),
             source,
@@ -200,13 +200,13 @@ impl Checkpoints {
 
     fn discard(&self) {
         let from = self.path(DIRECTORY);
-        let to = self.path(DISCARDED);
+        let to = self.path(DISCARDED_DIRECTORY);
         if from.exists()
             && let Err(error) = fs::rename(&from, &to)
         {
             tracing::warn!(path = %from.display(), %error, "checkpoints cannot be moved away; delete them");
         }
-        self.remove_leftover(DISCARDED);
+        self.remove_leftover(DISCARDED_DIRECTORY);
     }
 
     fn remove_leftover(&self, name: &str) {
@@ -223,7 +223,7 @@ impl Checkpoints {
     }
 
     fn remove_mark(&self) {
-        if let Err(error) = fs::remove_file(self.path(MARK)) {
+        if let Err(error) = fs::remove_file(self.path(OPENING_MARKER)) {
             tracing::warn!(%error, "cannot remove the mark beside the checkpoints; the next start does not use them");
         }
     }

@@ -18,7 +18,7 @@ use ipnet::IpNet;
 use projections::decide::SHORTEST_V4_PREFIX;
 
 /// The maximum number of gateways and resolvers that are exempted. A host has a few.
-const MAX_FOUND: usize = 32;
+const MAX_DISCOVERED: usize = 32;
 
 /// Networks that this host never drops, each with the reason.
 pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptReason>;
@@ -35,7 +35,7 @@ pub(crate) fn exempt_networks(configured: &BTreeSet<IpNet>) -> ExemptNetworks {
     let discovered = gateways4(routes4)
         .chain(gateways6(routes6))
         .chain(resolvers(resolver))
-        .take(MAX_FOUND)
+        .take(MAX_DISCOVERED)
         .map(|address| {
             (
                 IpNet::from(projections::canonical(address)),
@@ -95,7 +95,7 @@ fn gateways4(table: &str) -> impl Iterator<Item = IpAddr> {
 /// bridges.
 pub(crate) fn connected() -> BTreeSet<IpNet> {
     let table = read("/proc/net/route");
-    connected4(&table).take(MAX_FOUND).collect()
+    connected4(&table).take(MAX_DISCOVERED).collect()
 }
 
 /// Parses the routes without a gateway from `/proc/net/route`. It reads the destination, the

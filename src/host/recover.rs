@@ -104,7 +104,7 @@ impl From<DiskError> for RecoverError {
 }
 
 /// Appends a suffix to a path.
-fn beside(path: &Path, suffix: &str) -> PathBuf {
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)

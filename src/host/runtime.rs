@@ -91,7 +91,7 @@ const HAND_OVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// than an election.
 const HAND_OVER_POLLS: u32 = 20;
 /// How long the API may take to finish its responses when the process stops.
-const DRAIN: Duration = Duration::from_secs(3);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs this host until a signal ends it. `announce` is called with the console's address and
 /// its server, `reopen_log` at each SIGHUP.
@@ -108,7 +108,7 @@ pub fn run(
     let workers = Workers::launch(config).context("start the launcher of workers")?;
     let rights = confinement::host::rights(config, log_file);
     let (priority_spawner, process) =
-        PrioritySpawner::across(|| confinement::confine("host".to_owned(), &rights))?;
+        PrioritySpawner::start_confined(|| confinement::confine("host".to_owned(), &rights))?;
     workers.note(process);
     let tokio = start_tokio()?;
     // SIGHUP would end the process, so it is caught before the start, which may take long.
@@ -273,14 +273,14 @@ impl Host {
         self.stop.send_replace(true);
         DataDirectory::open(&self.handle.data).remove(LOCAL_TOKEN);
         let driver_result = tokio.block_on(async {
-            let _ = tokio::time::timeout(DRAIN, self.http_server.finished()).await; // Open connections are closed then.
+            let _ = tokio::time::timeout(DRAIN_TIMEOUT, self.http_server.finished()).await; // Open connections are closed then.
             self.handle.inbox.stop();
             self.transport.shutdown().await;
             tokio::task::spawn_blocking(|| self.driver.join()).await
         });
         self.firewall_handle.stop();
         let _ = self.firewall.join(); // It logs its errors itself.
-        tokio.shutdown_timeout(DRAIN);
+        tokio.shutdown_timeout(DRAIN_TIMEOUT);
         match driver_result {
             Ok(Ok(result)) => result.map_err(|reason| twin::halted(reason, &self.handle.data)),
             Ok(Err(_)) | Err(_) => bail!("the driver's thread panicked"),

@@ -36,7 +36,7 @@ impl Node {
     }
 
     /// Folds the commit that this iteration has deferred.
-    pub(super) fn fold_unfolded(&mut self, outputs: &mut Vec<Output>) {
+    pub(super) fn fold_deferred_commit(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.unfolded.take() {
             self.committed(upto, outputs);
         }

@@ -45,9 +45,9 @@ use crate::witness::{self, WitnessKey};
 const MAX_LOOK_BACK: usize = 64;
 /// How long a host waits for its signature or its key to enter the log before it submits them
 /// again: longer than a command waits in the outbox.
-const SUBMIT_AGAIN: Duration = Duration::from_secs(10);
+const RESUBMIT_DELAY: Duration = Duration::from_secs(10);
 /// How long a leader waits before it retries counting a chapter that could not be read.
-const COUNT_AGAIN: Duration = Duration::from_secs(10);
+const COUNT_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// When chapters are cut, and how much of the log is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -195,7 +195,7 @@ impl ChapterTracker {
     }
 
     /// Sets the size of the entries that were already folded after the last cut.
-    pub(super) fn begin_with(&mut self, open_bytes: u64) {
+    pub(super) fn set_open_bytes(&mut self, open_bytes: u64) {
         self.open_bytes = open_bytes;
     }
 
@@ -255,7 +255,7 @@ impl ChapterTracker {
             }
         };
         let mut base = self
-            .urgent(compared)
+            .base_after_erasure(compared)
             .map_or(self.base, |seal| later_of(self.base, seal));
         for seal in compared.iter().rev() {
             let is_enough = self.settings.keep_entries <= kept_entries
@@ -273,7 +273,7 @@ impl ChapterTracker {
     /// The chapter after which the log must begin, so that none of its files has erased data. That
     /// is the second chapter after the retention cut, or the first while there is no other. A log
     /// file may reach past that cut, but the second chapter after it is certainly in another file.
-    fn urgent<'a>(&self, compared: &'a [Seal]) -> Option<&'a Seal> {
+    fn base_after_erasure<'a>(&self, compared: &'a [Seal]) -> Option<&'a Seal> {
         let cut = Some(self.retention_cut).filter(|cut| *cut != LogIndex::default())?;
         let first_after_cut = compared.partition_point(|seal| seal.last.index < cut);
         compared.iter().skip(first_after_cut).take(2).next_back()
@@ -388,8 +388,8 @@ impl Node {
     }
 
     /// Takes the steps that follow from the committed model and this host's seals.
-    pub(super) fn keep_chapters(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        if !self.keeps_chapters() {
+    pub(super) fn maintain_chapters(&mut self, now: Now, outputs: &mut Vec<Output>) {
+        if !self.can_maintain_chapters() {
             return;
         }
         self.order_seal(outputs);
@@ -397,12 +397,12 @@ impl Node {
             return self.halt(reason, outputs);
         }
         self.order_erasure(outputs);
-        self.shorten(now, outputs);
+        self.shorten_log(now, outputs);
     }
 
     /// Whether chapters can be maintained now. They cannot while the model is folded only half-way,
     /// since it then refers to chapters before the log's beginning.
-    pub(super) fn keeps_chapters(&self) -> bool {
+    pub(super) fn can_maintain_chapters(&self) -> bool {
         self.tracker.key.is_some() && !self.is_halted && self.behind.is_none()
     }
 
@@ -428,7 +428,7 @@ impl Node {
     fn compare_seals(&mut self) -> Result<(), HaltReason> {
         while let Some(here) = self.tracker.seals.get(self.tracker.compared) {
             let chapter = here.chapter;
-            let (Some(log), here) = (self.sealed_as(chapter), here.hash()) else {
+            let (Some(log), here) = (self.seal_in_log(chapter), here.hash()) else {
                 return Ok(());
             };
             if log != here {
@@ -441,7 +441,7 @@ impl Node {
 
     /// The seal that the log names for a chapter; `None`: the model no longer has it, and it was
     /// compared long ago.
-    fn sealed_as(&self, chapter: ChapterNumber) -> Option<Hash> {
+    fn seal_in_log(&self, chapter: ChapterNumber) -> Option<Hash> {
         let chapters = self.model.chapters();
         match chapters.get(chapter) {
             Some(entry) => entry.seal,
@@ -478,7 +478,7 @@ impl Node {
     }
 
     /// Shortens the log: reports its new beginning to consensus, and then to the writer.
-    fn shorten(&mut self, now: Now, outputs: &mut Vec<Output>) {
+    fn shorten_log(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let erased = self
             .model
             .chapters()
@@ -559,7 +559,7 @@ impl Node {
         let last_check = Timestamp::from_nanos(now.nanos() - now.nanos() % interval_nanos);
         let chapters = speculation.chapters();
         let erased = chapters.erased_upto().map(|(chapter, _)| chapter);
-        let retention = retention.max(chapters::KEPT_AT_LEAST);
+        let retention = retention.max(chapters::MIN_AGE_FOR_ERASURE);
         let is_due = |at: Timestamp| at.after(retention) <= last_check;
         let due = chapters
             .iter()
@@ -625,7 +625,7 @@ impl Node {
             return;
         }
         if counts.is_none() {
-            tracker.count_after = now.monotonic + COUNT_AGAIN;
+            tracker.count_after = now.monotonic + COUNT_RETRY_DELAY;
         }
         tracker.counting = counts.map(|counts| (chapter, Some(counts)));
     }
@@ -639,7 +639,7 @@ impl Node {
         }
         let host = self.identity.host;
         let mut submitted_at = now;
-        let body = if let Some((switched, at)) = self.switched() {
+        let body = if let Some((switched, at)) = self.unlogged_switch() {
             submitted_at.wall = at.unwrap_or(now.wall);
             CommandBody::SwitchHost(switched)
         } else if self.model.host_key(host) == Some(key.public()) {
@@ -681,14 +681,14 @@ impl Node {
                 key: key.public(),
             })
         };
-        self.tracker.submit_after = now.monotonic + SUBMIT_AGAIN;
+        self.tracker.submit_after = now.monotonic + RESUBMIT_DELAY;
         let id = self.randomness.command_id();
         self.outbox.submit_own(id, body, submitted_at);
     }
 
     /// The next use of this host's panic-open switch that the log lacks, and its time. A host
     /// submits none before its key is in the log.
-    fn switched(&self) -> Option<(HostSwitched, Option<Timestamp>)> {
+    fn unlogged_switch(&self) -> Option<(HostSwitched, Option<Timestamp>)> {
         let host = self.identity.host;
         self.model.host_key(host)?;
         let newest = self.peers.panic_open()?;
@@ -718,7 +718,7 @@ impl Node {
 
     /// Whether a command has a wrong signature of a seal. It must not enter the log, where it would
     /// count against the host for ever.
-    pub(super) fn is_false_witness(model: &Model, body: &CommandBody) -> bool {
+    pub(super) fn has_wrong_signature(model: &Model, body: &CommandBody) -> bool {
         let CommandBody::WitnessSeal(witnessed) = body else {
             return false;
         };

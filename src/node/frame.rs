@@ -15,7 +15,7 @@ use super::{HaltReason, Node, Output, Ticket};
 /// The maximum number of entries that the node folds itself before it takes projections over. That
 /// takes a millisecond for ordinary entries, and half a second for the largest. Projections that
 /// lag more are returned to catch up.
-const WITHIN: u64 = 512;
+const MAX_LAG_ENTRIES: u64 = 512;
 
 /// The result of offering rebuilt projections.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl Node {
     pub(super) fn take_over(&mut self, mut rebuilt: Box<Folded>, outputs: &mut Vec<Output>) {
         let applied = self.applied;
         let lag = applied.get().checked_sub(rebuilt.applied().get());
-        if lag.is_none_or(|entries| entries > WITHIN) {
+        if lag.is_none_or(|entries| entries > MAX_LAG_ENTRIES) {
             return outputs.push(Output::Handover(Handover::TooFarBehind {
                 applied,
                 green: rebuilt,

@@ -13,7 +13,7 @@ const MAX_GATHERED: usize = 4_096;
 const BUSY_FROM: usize = 4;
 /// The longest time between two groups of a busy leader, so that distant hosts get the next group
 /// while the last one is under way.
-const GATHER_FOR: Duration = Duration::from_millis(10);
+const MAX_GATHER_TIME: Duration = Duration::from_millis(10);
 
 impl Node {
     /// Hands all pending decisions to consensus at once. They are held back while earlier entries
@@ -30,7 +30,7 @@ impl Node {
     /// if it does not wait. The shell must run an iteration at that time, but need not run one
     /// earlier for new commands.
     pub fn gathers_until(&self, now: Now) -> Option<Duration> {
-        let until = self.proposed_at + GATHER_FOR;
+        let until = self.proposed_at + MAX_GATHER_TIME;
         let mut uncommitted = self
             .in_flight
             .range(self.unfolded.unwrap_or(self.applied).next()..);
@@ -40,7 +40,7 @@ impl Node {
 
 /// Drops a message that only announces a commit index, if the next message to the same host carries
 /// that index too.
-pub(super) fn drop_covered(outputs: &mut Vec<Output>) {
+pub(super) fn drop_redundant_commits(outputs: &mut Vec<Output>) {
     let mut last_to = BTreeMap::new();
     let mut covered = Vec::new();
     for (index, output) in outputs.iter().enumerate() {

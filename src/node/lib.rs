@@ -75,7 +75,7 @@ pub use exchange::{HaltReason, Input, Outcome, Output};
 pub use frame::Handover;
 use membership::Membership;
 pub use membership::{Contact, Members, REMOVED, Trust};
-pub use observations::{Spooled, given_before};
+pub use observations::{Spooled, sequence_before_start};
 pub use outbox::Observation;
 use outbox::Outbox;
 use peers::Peers;
@@ -281,7 +281,7 @@ impl Node {
             .views
             .write()
             .unwrap_or_else(std::sync::PoisonError::into_inner) = views;
-        self.tracker.begin_with(open_bytes);
+        self.tracker.set_open_bytes(open_bytes);
     }
 
     /// Folds what was committed before the last stop; to be called once, before the first input.
@@ -339,7 +339,7 @@ impl Node {
         }
         if self.unfolded.is_some() {
             self.propose_decided(now, outputs);
-            groups::drop_covered(outputs);
+            groups::drop_redundant_commits(outputs);
         }
     }
 
@@ -348,9 +348,9 @@ impl Node {
         if self.is_halted {
             return;
         }
-        self.fold_unfolded(outputs);
+        self.fold_deferred_commit(outputs);
         self.fold_piece(outputs);
-        self.keep_chapters(now, outputs);
+        self.maintain_chapters(now, outputs);
         self.propose_decided(now, outputs);
         self.confirm_reads(now, outputs);
         if self.is_settling_due {
@@ -367,7 +367,7 @@ impl Node {
             }
         );
         if !is_raft && !matches!(input, Input::Submit { .. } | Input::Persisted { .. }) {
-            self.fold_unfolded(outputs);
+            self.fold_deferred_commit(outputs);
             if self.is_halted {
                 return;
             }
@@ -445,7 +445,7 @@ impl Node {
         self.issue_own_commands(now, outputs);
         self.reconcile_members(now, outputs);
         self.log_removal();
-        self.keep_states(now, outputs);
+        self.request_housekeeping(now, outputs);
         self.submit_own(now);
         self.outbox.expire(now, outputs);
         self.tick_reads(now, outputs);
@@ -470,11 +470,11 @@ impl Node {
                 self.replicate(CoreInput::Peer { from, message }, now, outputs);
                 if self.core.leader() == Some(from) {
                     self.leader_heard = now.monotonic;
-                    self.membership.belongs();
+                    self.membership.confirm_membership();
                 }
             }
             PeerMessage::Ping { sent_at, status } => {
-                self.peers.heard(from, &status, now);
+                self.peers.handle_ping(from, &status, now);
                 let message = PeerMessage::Pong {
                     echo_sent_at: sent_at,
                     received_at: now.wall,
@@ -485,7 +485,7 @@ impl Node {
                 echo_sent_at,
                 received_at,
             } => {
-                self.peers.answered(from, echo_sent_at, received_at, now);
+                self.peers.handle_pong(from, echo_sent_at, received_at, now);
             }
             PeerMessage::Forward { ticket, payload } => {
                 self.take_forwarded(from, Ticket::new(ticket), &payload, now, outputs);
@@ -498,7 +498,7 @@ impl Node {
 
     /// Gives consensus one input and carries out its effects.
     fn drive(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
-        self.fold_unfolded(outputs);
+        self.fold_deferred_commit(outputs);
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
         self.carry_out(effects, now, outputs);
@@ -524,7 +524,7 @@ impl Node {
                 false
             });
         } else {
-            self.fold_unfolded(outputs);
+            self.fold_deferred_commit(outputs);
         }
         self.carry_out(effects, now, outputs);
     }

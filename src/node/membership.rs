@@ -70,7 +70,7 @@ impl Membership {
 
     /// Records a message of a leader, which proves that this host is a member, whatever a peer has
     /// said.
-    pub(super) fn belongs(&mut self) {
+    pub(super) fn confirm_membership(&mut self) {
         self.removed_by = None;
     }
 }
@@ -195,10 +195,10 @@ impl Node {
         let members = log_format::wal::ConfState::new(status.voters, status.learners);
         let successors = self.successors(&status.answering, now);
         if let Some(to) = self
-            .successor_with_room(&successors)
+            .successor_with_disk_space(&successors)
             .or_else(|| self.successor_of_witness(&successors))
         {
-            return self.leave_to(to, now, outputs);
+            return self.step_down_to(to, now, outputs);
         }
         let input = PlannerInput {
             leader: self.identity.host,
@@ -209,7 +209,7 @@ impl Node {
         };
         match next_step(&self.desired(&members), &input) {
             None | Some(Step::Wait) => {}
-            Some(Step::Transfer { to }) => self.leave_to(to, now, outputs),
+            Some(Step::Transfer { to }) => self.step_down_to(to, now, outputs),
             // A witness that demoted the last other voter could never hand the leadership on.
             Some(Step::Change(Change::Demote(_))) if self.model.is_witness(self.identity.host) => {}
             Some(Step::Change(change)) => {
@@ -220,20 +220,20 @@ impl Node {
                 // A refusal (an earlier change is not in force yet) needs no log line: the next
                 // tick plans again.
                 self.drive(CoreInput::ChangeMembers { ticket, change }, now, outputs);
-                self.skip_foreign();
+                self.skip_consensus_entry();
             }
         }
     }
 
-    fn leave_to(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) {
-        if self.go_to(to, now, outputs) {
+    fn step_down_to(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) {
+        if self.start_transfer(to, now, outputs) {
             self.membership.last_successor = Some(to);
         }
     }
 
     /// A successor with free disk space. A leader whose disk is nearly full refuses the commands
     /// and observations of all hosts, so another host should lead.
-    fn successor_with_room(&self, successors: &[HostId]) -> Option<HostId> {
+    fn successor_with_disk_space(&self, successors: &[HostId]) -> Option<HostId> {
         let is_low = self.peers.disk() == DiskState::Low;
         successors
             .iter()

@@ -101,7 +101,7 @@ impl Observations {
         } else {
             start
         };
-        let sequence = given_before(start);
+        let sequence = sequence_before_start(start);
         let none = OriginSequence::new(0);
         Self {
             origin: Origin {
@@ -213,7 +213,7 @@ impl Observations {
             }
             Spooled::Read { items, is_end } => {
                 for item in items {
-                    self.take_back(item, now.wall, randomness.command_id(), fresh_ticket);
+                    self.requeue_from_spool(item, now.wall, randomness.command_id(), fresh_ticket);
                 }
                 if is_end {
                     // `durable` was in the spool before it was read, so the next number cannot be
@@ -232,7 +232,7 @@ impl Observations {
         }
     }
 
-    fn take_back(
+    fn requeue_from_spool(
         &mut self,
         item: SpoolItem,
         at: Timestamp,
@@ -292,7 +292,7 @@ impl Observations {
         // No start uses the number zero. A loss under that number would belong to the following
         // start. The leader accepts that start's first observation whatever came before it, and
         // would then skip the loss.
-        let zero = given_before(u32::try_from(start_of(to)).unwrap_or(u32::MAX));
+        let zero = sequence_before_start(u32::try_from(start_of(to)).unwrap_or(u32::MAX));
         #[cfg(bug = "loss_in_later_start")]
         let zero = if log_format::planted::is_on("loss_in_later_start") {
             OriginSequence::new(0)
@@ -396,7 +396,7 @@ impl Observations {
 
     /// Marks an observation that the leader did not accept for resending. Later ones get answers of
     /// their own, so one that arrived out of order does not repeat the whole window.
-    pub(super) fn not_taken(&mut self, ticket: Ticket) {
+    pub(super) fn mark_unsent(&mut self, ticket: Ticket) {
         if let Some((_, waiting)) = self
             .window
             .iter_mut()
@@ -494,7 +494,7 @@ fn provisionally_blocked_source(body: &CommandBody) -> Option<IpAddr> {
 
 /// The number just before the first observation of this start of the process. It is above all
 /// numbers of earlier starts. Starts are counted from 1.
-pub fn given_before(start: u32) -> OriginSequence {
+pub fn sequence_before_start(start: u32) -> OriginSequence {
     OriginSequence::new(u64::from(start) << SEQUENCE_BITS)
 }
 

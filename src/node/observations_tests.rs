@@ -55,7 +55,7 @@ impl World {
             &mut self.randomness,
             &mut outputs,
         );
-        self.keep(outputs);
+        self.append_to_spool(outputs);
     }
 
     fn observe(&mut self, count: u32) {
@@ -81,11 +81,11 @@ impl World {
                 &mut self.randomness,
                 &mut outputs,
             );
-            self.keep(outputs);
+            self.append_to_spool(outputs);
         }
     }
 
-    fn keep(&mut self, outputs: Vec<Output>) {
+    fn append_to_spool(&mut self, outputs: Vec<Output>) {
         self.spool
             .extend(outputs.into_iter().filter_map(|output| match output {
                 Output::Spool(record) => Some(record),
@@ -93,7 +93,7 @@ impl World {
             }));
     }
 
-    fn tell(&mut self, report: Spooled) {
+    fn report_spooled(&mut self, report: Spooled) {
         let tickets = &mut self.tickets;
         self.observations
             .spooled(report, now(), &mut self.randomness, &mut || {
@@ -104,7 +104,7 @@ impl World {
 
     fn durable(&mut self, count: u64) {
         let upto = self.spool.last().expect("something is spooled").sequence;
-        self.tell(Spooled::Durable { upto, count });
+        self.report_spooled(Spooled::Durable { upto, count });
     }
 
     /// Answers the pending request to read the spool, if there is one.
@@ -117,12 +117,12 @@ impl World {
         let remaining: Vec<SpoolItem> = self
             .spool
             .iter()
-            .filter(|record| from <= record.sequence && !skip.contains(&low(record.sequence)))
+            .filter(|record| from <= record.sequence && !skip.contains(&sequence_within_start(record.sequence)))
             .cloned()
             .map(SpoolItem::Record)
             .collect();
         let is_end = remaining.len() <= most;
-        self.tell(Spooled::Read {
+        self.report_spooled(Spooled::Read {
             items: remaining.into_iter().take(most).collect(),
             is_end,
         });
@@ -144,7 +144,7 @@ impl World {
     fn numbers(&mut self) -> Vec<u64> {
         self.sent()
             .iter()
-            .map(|(_, command)| low(command.origin.sequence))
+            .map(|(_, command)| sequence_within_start(command.origin.sequence))
             .collect()
     }
 }
@@ -157,7 +157,7 @@ fn now() -> Now {
 }
 
 /// The part of a number that counts within one start of the process.
-fn low(sequence: OriginSequence) -> u64 {
+fn sequence_within_start(sequence: OriginSequence) -> u64 {
     sequence.get() & ((1 << SEQUENCE_BITS) - 1)
 }
 
@@ -182,7 +182,7 @@ fn nothing_is_sent_before_it_is_durable() {
     let mut world = World::start(1, Vec::new());
     world.observe(3);
     assert_eq!(world.numbers(), [0; 0]);
-    world.tell(Spooled::Durable {
+    world.report_spooled(Spooled::Durable {
         upto: world.spool[1].sequence,
         count: 2,
     });
@@ -241,7 +241,7 @@ fn what_does_not_fit_into_memory_is_read_back_in_order() {
         let sent = world.sent();
         assert!(!sent.is_empty(), "{} of {total}", delivered.len());
         for (ticket, command) in sent {
-            delivered.push(low(command.origin.sequence));
+            delivered.push(sequence_within_start(command.origin.sequence));
             world.observations.committed(ticket, LogIndex::new(1));
         }
         world.observations.settle(LogIndex::new(1), &mut Vec::new());
@@ -259,14 +259,14 @@ fn a_gap_in_the_spool_is_said_in_its_place() {
     let lost: Vec<(u64, u64, u64)> = sent
         .iter()
         .filter_map(|(_, command)| match &command.body {
-            CommandBody::DropSpool(gap) => Some((low(gap.from), low(gap.to), gap.count)),
+            CommandBody::DropSpool(gap) => Some((sequence_within_start(gap.from), sequence_within_start(gap.to), gap.count)),
             _ => None,
         })
         .collect();
     assert_eq!(lost, [(4, 6, 3), (9, 9, 1)]);
     let numbers: Vec<u64> = sent
         .iter()
-        .map(|(_, command)| low(command.origin.sequence))
+        .map(|(_, command)| sequence_within_start(command.origin.sequence))
         .collect();
     assert_eq!(
         numbers,
@@ -284,14 +284,14 @@ fn a_loss_at_the_end_of_a_start_is_said_before_the_next_start_begins() {
     world.durable(1);
     world.observations.resume(world.spool[2].sequence);
     let from = after(world.spool[2].sequence);
-    let to = given_before(2);
+    let to = sequence_before_start(2);
     let gap = SpoolItem::Dropped(log_format::spool::SpoolDropped {
         from,
         to,
         count: None,
     });
     let first = SpoolItem::Record(world.spool[3].clone());
-    world.tell(Spooled::Read {
+    world.report_spooled(Spooled::Read {
         items: vec![gap, first],
         is_end: true,
     });
@@ -317,7 +317,7 @@ fn the_spool_may_forget_what_is_folded_and_nothing_else() {
             .observations
             .settle(LogIndex::new(applied), &mut outputs);
         outputs.iter().find_map(|output| match output {
-            Output::SpoolTaken { upto } => Some(low(*upto)),
+            Output::SpoolTaken { upto } => Some(sequence_within_start(*upto)),
             _ => None,
         })
     };
@@ -346,7 +346,7 @@ fn after_a_start_a_quiet_host_tells_the_spool_what_the_log_has() {
         _ => None,
     });
     assert_eq!(taken, Some(last));
-    world.tell(Spooled::Read {
+    world.report_spooled(Spooled::Read {
         items: Vec::new(),
         is_end: true,
     });
@@ -385,7 +385,7 @@ fn a_slow_disk_costs_observations_not_memory() {
     world.durable(MAX_NOT_DURABLE);
     world.observe(1);
     assert_eq!(
-        low(world.spool.last().expect("spooled").sequence),
+        sequence_within_start(world.spool.last().expect("spooled").sequence),
         MAX_NOT_DURABLE + 1,
         "no number is skipped"
     );

@@ -24,7 +24,7 @@ const DEADLINE: Duration = Duration::from_secs(5);
 /// an election timeout.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
 /// The maximum number of users' commands that wait. More are answered as busy.
-const MAX_PEOPLE: usize = 1_024;
+const MAX_PENDING_COMMANDS: usize = 1_024;
 
 /// What a sensor of this host saw.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -153,7 +153,7 @@ impl Outbox {
         body: CommandBody,
         now: Now,
     ) {
-        if self.people.len() >= MAX_PEOPLE {
+        if self.people.len() >= MAX_PENDING_COMMANDS {
             self.refused.push(caller);
             return;
         }
@@ -265,7 +265,7 @@ impl Outbox {
         if let Some(pending) = self.people.get_mut(&ticket) {
             pending.waiting.sent = Sent::No;
         } else {
-            self.observations.not_taken(ticket);
+            self.observations.mark_unsent(ticket);
         }
     }
 

@@ -14,10 +14,10 @@ use log_format::time::Timestamp;
 /// The file's name in the data directory.
 pub const FILE: &str = "switch";
 /// How often the host reads the file.
-pub const LOOK_EVERY: Duration = Duration::from_secs(1);
+pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of earlier settings that are kept. That is more than are made while a host
 /// cannot reach its cluster.
-pub const MOST_EARLIER: usize = 63;
+pub const MAX_HISTORY: usize = 63;
 
 /// A setting of the switch, with its history.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl Switch {
         let next = before.at.map(|at| at.after(Duration::from_micros(1)));
         let mut earlier = std::mem::take(&mut before.earlier);
         earlier.insert(0, before);
-        earlier.truncate(MOST_EARLIER);
+        earlier.truncate(MAX_HISTORY);
         Self {
             at: self.at.max(next),
             earlier,
@@ -93,7 +93,7 @@ impl Switch {
         let mut lines = text.lines();
         let newest = Self::read_one(&mut lines);
         let mut earlier = Vec::new();
-        while lines.clone().next().is_some() && earlier.len() < MOST_EARLIER {
+        while lines.clone().next().is_some() && earlier.len() < MAX_HISTORY {
             earlier.push(Self::read_one(&mut lines));
         }
         Self { earlier, ..newest }
@@ -240,7 +240,7 @@ mod tests {
             switch = Some(order(mode, "", second).after(switch));
         }
         let switch = switch.unwrap();
-        assert_eq!(switch.earlier.len(), MOST_EARLIER);
+        assert_eq!(switch.earlier.len(), MAX_HISTORY);
         assert_eq!(Switch::read(&switch.write()), switch);
     }
 }

@@ -23,11 +23,11 @@ use super::{Identity, Members, Node, Now, Output, PeerMessage, wire};
 const PING_EVERY: Duration = Duration::from_secs(1);
 /// A host that has been silent for this long is inactive (FEATURES P19).
 const INACTIVE_AFTER: Duration = Duration::from_secs(15);
-/// A host is active again after this many pings within [`BACK_WITHIN`]: one lucky packet is no
+/// A host is active again after this many pings within [`RECOVERY_WINDOW`]: one lucky packet is no
 /// recovery.
-const BACK_PINGS: u32 = 3;
-/// The time within which [`BACK_PINGS`] pings must arrive.
-const BACK_WITHIN: Duration = Duration::from_secs(5);
+const RECOVERY_PINGS: u32 = 3;
+/// The time within which [`RECOVERY_PINGS`] pings must arrive.
+const RECOVERY_WINDOW: Duration = Duration::from_secs(5);
 /// A host that has been silent for this long is shown as unknown, well before it counts as
 /// inactive.
 const QUIET_AFTER: Duration = Duration::from_secs(4);
@@ -189,12 +189,12 @@ impl Peers {
 
     /// Handles a ping. A status that does not decode comes from a newer host, and still counts as a
     /// sign of life.
-    pub(super) fn heard(&mut self, from: HostId, ping: &[u8], now: Now) {
+    pub(super) fn handle_ping(&mut self, from: HostId, ping: &[u8], now: Now) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
         peer.last_heard = Some(now.monotonic);
-        if now.monotonic.saturating_sub(peer.counted_from) > BACK_WITHIN {
+        if now.monotonic.saturating_sub(peer.counted_from) > RECOVERY_WINDOW {
             peer.counted_from = now.monotonic;
             peer.pings = 0;
         }
@@ -205,7 +205,7 @@ impl Peers {
     }
 
     /// Handles a pong. The offset of the peer's clock is estimated with half the round-trip time.
-    pub(super) fn answered(
+    pub(super) fn handle_pong(
         &mut self,
         from: HostId,
         sent_at: Timestamp,
@@ -252,7 +252,7 @@ impl Peers {
         #[cfg(bug = "host_stays_inactive")]
         let now = match log_format::planted::is_on("host_stays_inactive") {
             true => Now {
-                monotonic: now.monotonic + BACK_WITHIN,
+                monotonic: now.monotonic + RECOVERY_WINDOW,
                 ..now
             },
             false => now,
@@ -281,7 +281,7 @@ impl Peers {
                     last_heard: now.wall.before(silence),
                 });
             }
-            if !is_active && !has_vanished && silence < BACK_WITHIN && peer.pings >= BACK_PINGS {
+            if !is_active && !has_vanished && silence < RECOVERY_WINDOW && peer.pings >= RECOVERY_PINGS {
                 due.push(CommandBody::MarkHostActive { host });
             }
         }

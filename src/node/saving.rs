@@ -28,7 +28,7 @@ use crate::{Node, Now, Outcome, Output};
 /// chapters, however fast these fill.
 const SAVE_EVERY: Duration = Duration::from_secs(15 * 60);
 /// The pause before failed housekeeping is repeated.
-const TRY_AGAIN: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// When a kind of housekeeping may be requested again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,7 +92,7 @@ impl Node {
 
     /// Refuses to remove a host while the others still fetch old chapters from it. A host that does
     /// not answer provides none, and may be removed.
-    pub(super) fn holds_only_chapters(&self, body: &CommandBody, now: Now) -> Option<Outcome> {
+    pub(super) fn refuse_removal_of_chapter_source(&self, body: &CommandBody, now: Now) -> Option<Outcome> {
         let CommandBody::RemoveHost { host } = *body else {
             return None;
         };
@@ -127,8 +127,8 @@ impl Node {
     }
 
     /// Requests the housekeeping that is due, once a tick.
-    pub(super) fn keep_states(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        if !self.keeps_chapters() {
+    pub(super) fn request_housekeeping(&mut self, now: Now, outputs: &mut Vec<Output>) {
+        if !self.can_maintain_chapters() {
             return;
         }
         self.saving
@@ -236,7 +236,7 @@ impl Node {
         self.saving.save = NextRun::From(if header.is_some() {
             now.monotonic
         } else {
-            now.monotonic + TRY_AGAIN
+            now.monotonic + RETRY_DELAY
         });
         self.saving.newest = header.or(self.saving.newest);
     }
@@ -251,7 +251,7 @@ impl Node {
         now: Now,
     ) {
         self.saving.lacking = lacking;
-        self.saving.mend = NextRun::From(now.monotonic + TRY_AGAIN);
+        self.saving.mend = NextRun::From(now.monotonic + RETRY_DELAY);
         if has_changed {
             // The fetched files may hold erased data, and the newest state may have been damaged.
             self.saving.newest = None;

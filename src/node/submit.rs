@@ -26,7 +26,7 @@ use super::{Node, Now, Outcome, Output, PeerMessage, wire};
 const MAX_IN_FLIGHT: usize = 65_536;
 /// The part of [`MAX_IN_FLIGHT`] that observations may not use, so that users' commands get through
 /// however heavy an attack is.
-const KEPT_FOR_PEOPLE: usize = 4_096;
+const RESERVED_FOR_USERS: usize = 4_096;
 
 /// The party that waits for a command's outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -142,7 +142,7 @@ impl Node {
         let now = speculation.time(now);
         let priority = command.body.priority();
         let limit = match priority {
-            CommandPriority::Observation => MAX_IN_FLIGHT - KEPT_FOR_PEOPLE,
+            CommandPriority::Observation => MAX_IN_FLIGHT - RESERVED_FOR_USERS,
             CommandPriority::Ordinary | CommandPriority::Necessary => MAX_IN_FLIGHT,
         };
         let is_early = speculation.has_gap_before(command) || awaits_level;
@@ -161,7 +161,7 @@ impl Node {
         ) {
             // Only new events go through `gate`: a command that is already in the log needs no disk
             // space.
-            Ok(Decision::Events(events)) if !events.is_empty() => self.gate(command, events, now),
+            Ok(Decision::Events(events)) if !events.is_empty() => self.check_as_leader(command, events, now),
             decided => decided.map_err(|rejection| Outcome::Rejected((&rejection).into())),
         };
         match decision {
@@ -181,7 +181,7 @@ impl Node {
     }
 
     /// Applies the leader's own checks to events that the rules have accepted.
-    fn gate(&self, command: &Command, events: Vec<Event>, now: Now) -> Result<Decision, Outcome> {
+    fn check_as_leader(&self, command: &Command, events: Vec<Event>, now: Now) -> Result<Decision, Outcome> {
         match (self.peers.disk(), command.body.priority()) {
             (DiskState::Ample, _) | (DiskState::Low, CommandPriority::Necessary) => {}
             // The observation waits in the spool of the host that saw it, whose size is limited.
@@ -196,7 +196,7 @@ impl Node {
         let body = &command.body;
         if let Some(refused) = self
             .authority_in_use(body)
-            .or_else(|| self.holds_only_chapters(body, now))
+            .or_else(|| self.refuse_removal_of_chapter_source(body, now))
         {
             return Err(refused);
         }
@@ -207,7 +207,7 @@ impl Node {
         if let Some(refused) = model.and_then(|model| self.too_new(model, &events)) {
             return Err(refused);
         }
-        if model.is_some_and(|model| Self::is_false_witness(model, &command.body)) {
+        if model.is_some_and(|model| Self::has_wrong_signature(model, &command.body)) {
             let detail = "the signature is not by the key that the host announced".to_owned();
             return Err(refuse("bad_signature", detail));
         }
@@ -310,7 +310,7 @@ impl Node {
         #[cfg(bug = "stale_speculation")]
         let is_stale = is_stale && !log_format::planted::is_on("stale_speculation");
         if is_stale {
-            self.respeculate();
+            self.rebuild_speculation();
             self.forget_refusals(outputs);
         }
         for (index, requester) in mem::take(&mut self.following) {
@@ -344,7 +344,7 @@ impl Node {
 
     /// Skips an entry that consensus itself may have appended, so that the next decision comes
     /// after it. Call this only while no decision is on its way to the log.
-    pub(super) fn skip_foreign(&mut self) {
+    pub(super) fn skip_consensus_entry(&mut self) {
         debug_assert!(self.decided.is_empty());
         if let Some(speculation) = &mut self.speculation {
             speculation.next = self.core.status().last.next();
@@ -439,7 +439,7 @@ impl Node {
 
     /// Rebuilds the speculative model from the committed one and the entries that are not folded
     /// yet.
-    fn respeculate(&mut self) {
+    fn rebuild_speculation(&mut self) {
         let Some(Speculation { term, began, .. }) = self.speculation else {
             return;
         };

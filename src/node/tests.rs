@@ -41,7 +41,7 @@ const TICK: Duration = Duration::from_millis(100);
 
 #[test]
 fn a_submitted_command_is_committed_and_in_the_views() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     let outcome = cluster.submit(ONE, id(1), block("192.0.2.1"));
     let Outcome::Committed { index } = outcome else {
         panic!("{outcome:?}")
@@ -62,7 +62,7 @@ fn a_submitted_command_is_committed_and_in_the_views() {
 
 #[test]
 fn a_command_that_comes_twice_is_answered_twice_and_takes_effect_once() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     let first = cluster.submit(ONE, id(1), block("192.0.2.1"));
     assert_eq!(cluster.submit(ONE, id(1), block("192.0.2.1")), first);
     assert_eq!(cluster.count_in_log(ONE, id(1)), 1);
@@ -70,7 +70,7 @@ fn a_command_that_comes_twice_is_answered_twice_and_takes_effect_once() {
 
 #[test]
 fn commands_that_come_while_the_log_writes_are_written_together() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     let now = at(cluster.now);
     let node = &mut cluster.hosts.get_mut(&ONE).expect("the host exists").node;
     let mut written_after = |input: Input| {
@@ -105,7 +105,7 @@ fn commands_that_come_while_the_log_writes_are_written_together() {
 
 #[test]
 fn a_rejection_reaches_the_caller_with_its_code_and_field() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     for host in [ONE, TWO, THREE] {
         let outcome = cluster.submit(host, id(1), block("127.0.0.1"));
         let Outcome::Rejected(refusal) = outcome else {
@@ -131,7 +131,7 @@ fn a_rejection_reaches_the_caller_with_its_code_and_field() {
 
 #[test]
 fn a_rejection_keeps_its_remedy_on_the_way_to_a_follower() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     for host in [ONE, TWO, THREE] {
         let network = "192.0.2.0/24".parse().expect("a network");
         let unnamed = log_format::event::EndpointUnnamed {
@@ -155,7 +155,7 @@ fn a_rejection_keeps_its_remedy_on_the_way_to_a_follower() {
 
 #[test]
 fn a_confirmed_read_shows_what_was_acknowledged_elsewhere() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     let followers: Vec<HostId> = [ONE, TWO, THREE]
         .into_iter()
@@ -178,7 +178,7 @@ fn a_confirmed_read_shows_what_was_acknowledged_elsewhere() {
 
 #[test]
 fn a_leader_without_a_majority_confirms_no_read() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     cluster.cut.insert(leader);
     assert_eq!(cluster.read(leader), None);
@@ -189,7 +189,7 @@ fn a_leader_without_a_majority_confirms_no_read() {
 
 #[test]
 fn a_leader_without_a_majority_refuses_nothing() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let old = cluster.leader();
     cluster.cut.insert(old);
     // The old leader cannot know whether another host leads by now and would decide differently.
@@ -207,7 +207,7 @@ fn a_leader_without_a_majority_refuses_nothing() {
 
 #[test]
 fn a_repeat_is_answered_as_before_though_the_disk_has_become_full() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     let first = cluster.submit(ONE, id(1), block("192.0.2.1"));
     cluster.give(ONE, disk(DiskState::Low));
     assert_eq!(cluster.submit(ONE, id(1), block("192.0.2.1")), first);
@@ -215,7 +215,7 @@ fn a_repeat_is_answered_as_before_though_the_disk_has_become_full() {
 
 #[test]
 fn a_leader_with_a_full_disk_takes_only_what_is_necessary() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let Outcome::Committed { .. } = cluster.submit(ONE, id(1), block("192.0.2.1")) else {
         panic!("the disk has room")
     };
@@ -256,7 +256,7 @@ fn a_leader_with_a_full_disk_takes_only_what_is_necessary() {
 
 #[test]
 fn a_leader_whose_disk_is_nearly_full_lets_one_lead_that_has_room() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     let (low, other) = if leader == ONE {
         (TWO, THREE)
@@ -440,7 +440,7 @@ fn a_committed_entry_that_does_not_decode_halts_the_host() {
 
 #[test]
 fn a_lost_leadership_is_answered_as_unknown_and_a_retry_takes_effect_once() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     cluster.cut.insert(leader);
     // The leader accepts the command, and cannot commit it.
@@ -463,7 +463,7 @@ fn a_lost_leadership_is_answered_as_unknown_and_a_retry_takes_effect_once() {
 
 #[test]
 fn what_no_leader_ever_got_is_answered_as_without_effect() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     cluster.cut.extend([ONE, TWO, THREE]);
     cluster.pass(Duration::from_secs(5));
     assert_eq!(
@@ -474,7 +474,7 @@ fn what_no_leader_ever_got_is_answered_as_without_effect() {
 
 #[test]
 fn blocks_end_also_where_the_log_is_ahead_of_its_leaders_clock() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let first = cluster.leader();
     assert!(matches!(
         cluster.submit(first, id(1), block_for("192.0.2.1", 60)),
@@ -494,7 +494,7 @@ fn blocks_end_also_where_the_log_is_ahead_of_its_leaders_clock() {
 
 #[test]
 fn an_answer_to_an_earlier_start_answers_nothing_of_this_one() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let follower = [ONE, TWO, THREE]
         .into_iter()
         .find(|host| *host != cluster.leader())
@@ -523,7 +523,7 @@ fn an_answer_to_an_earlier_start_answers_nothing_of_this_one() {
 
 #[test]
 fn a_silent_host_is_inactive_after_fifteen_seconds_and_active_again_after_three_pings() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     let silent = [ONE, TWO, THREE]
         .into_iter()
@@ -578,7 +578,7 @@ impl Cluster {
         }
     }
 
-    fn led<const N: usize>(ids: [HostId; N]) -> Self {
+    fn with_leader<const N: usize>(ids: [HostId; N]) -> Self {
         let mut cluster = Self::new(ids);
         cluster.pass(Duration::from_secs(5));
         cluster

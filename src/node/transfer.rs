@@ -15,7 +15,7 @@ use super::{Node, Now, Outcome, Output};
 
 /// The ticks after which a transfer has failed. Raft gives the other host one election timeout, 1 s
 /// to 2 s. The rest of the time is left for commands, since raft accepts none during a transfer.
-const TICKS: u32 = 25;
+const TIMEOUT_TICKS: u32 = 25;
 /// The maximum number of hosts that wait for one transfer. Each repeats only its own request, and a
 /// cluster has no more hosts than this.
 const MAX_WAITING: usize = 64;
@@ -73,7 +73,7 @@ impl Node {
 
     /// Starts a transfer that no user has requested, because this leader must step down. Returns
     /// false if another transfer is in progress.
-    pub(super) fn go_to(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) -> bool {
+    pub(super) fn start_transfer(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) -> bool {
         if self.transfer.is_some() {
             return false;
         }
@@ -121,7 +121,7 @@ impl Node {
             return;
         };
         under_way.ticks += 1;
-        if under_way.ticks >= TICKS {
+        if under_way.ticks >= TIMEOUT_TICKS {
             let to = under_way.to;
             let detail = format!(
                 "host {to} did not take over in time and this host goes on leading; look at that host's network and \

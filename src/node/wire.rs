@@ -30,7 +30,7 @@ use super::Outcome;
 pub use join::{JoinAnswer, JoinDetails};
 pub use ping::Ping;
 pub use selftest::{
-    MAX_ASKED, MAX_REPORTED, Question, SystemAnswer, TestRequest, decode_answers, decode_report,
+    MAX_SYSTEMS_PER_QUESTION, MAX_REPORTED, Question, SystemAnswer, TestRequest, decode_answers, decode_report,
     encode_answers, encode_report,
 };
 pub use warnings::{Warning, decode_warnings, encode_warnings};

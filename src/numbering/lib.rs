@@ -24,7 +24,7 @@ use log_format::event::{Country, Toll, TollStop};
 
 pub use self::prefixes::Prefix;
 use self::region::Region;
-use self::spelling::{Number, Spelling, plain};
+use self::spelling::{Number, Spelling, normalise_dialled};
 
 /// The minimum length of a full number. A shorter one is an extension or a domestic service number.
 pub const MIN_DIGITS: usize = 7;
@@ -122,12 +122,12 @@ impl Plan {
 pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
     let assigned =
         |digits: &str| Number::with_code(digits, Spelling::E164).filter(Number::is_assigned);
-    let own_number = plain(own_number);
+    let own_number = normalise_dialled(own_number);
     if let Some(digits) = own_number.strip_prefix('+') {
         return assigned(digits)?.region.country;
     }
     let country = assigned(&own_number)?.region.country;
-    let called = plain(dialled).strip_prefix('+').and_then(assigned)?;
+    let called = normalise_dialled(dialled).strip_prefix('+').and_then(assigned)?;
     if called.region.country == country {
         country
     } else {

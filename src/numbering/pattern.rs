@@ -32,7 +32,7 @@ impl Pattern {
     }
 
     pub(crate) fn matches(&self, digits: &str) -> bool {
-        self.after(digits, |automaton, cache, state| {
+        self.run_over(digits, |automaton, cache, state| {
             automaton
                 .next_eoi_state(cache, state)
                 .is_ok_and(|end| end.is_match())
@@ -40,12 +40,12 @@ impl Pattern {
     }
 
     pub(crate) fn can_begin(&self, digits: &str) -> bool {
-        self.after(digits, |_, _, _| true)
+        self.run_over(digits, |_, _, _| true)
     }
 
     /// Runs the automaton over these digits, and passes its state to `judge`. Returns false if no
     /// match begins with them.
-    fn after(&self, digits: &str, judge: impl Fn(&DFA, &mut Cache, LazyStateID) -> bool) -> bool {
+    fn run_over(&self, digits: &str, judge: impl Fn(&DFA, &mut Cache, LazyStateID) -> bool) -> bool {
         let Some((automaton, cache)) = &self.0 else {
             return false;
         };

@@ -3,7 +3,7 @@
 use log_format::event::TrunkPrefixes;
 
 use crate::region::{Region, SPLIT_CODES};
-use crate::spelling::{E164_DIGITS, Number, Spelling, is_digits, plain};
+use crate::spelling::{E164_DIGITS, Number, Spelling, is_digits, normalise_dialled};
 use crate::{Costly, MIN_DIGITS, Plan, Reading, UNASSIGNED_DIGITS, Written};
 
 /// How many digits after the calling code determine whether a number is premium-rate, or which
@@ -11,7 +11,7 @@ use crate::{Costly, MIN_DIGITS, Plan, Reading, UNASSIGNED_DIGITS, Written};
 const DECIDING_DIGITS: usize = 4;
 
 /// A number with its offset in the dialled text.
-type Placed = (usize, Number);
+type NumberAt = (usize, Number);
 
 impl Plan {
     /// Classifies a dialled number.
@@ -22,7 +22,7 @@ impl Plan {
     /// Classifies a number, and also returns how it is written if it is a valid domestic one. A
     /// prefix that the plan does not have yet is only a guess.
     pub fn examine(&self, dialled: &str) -> (Reading, Option<Written>) {
-        let text = plain(dialled);
+        let text = normalise_dialled(dialled);
         let starts = self.starts_in(&text);
         let numbers_from = |start: usize| self.numbers_at(&text, start);
         let at_known_starts = Vec::from_iter(starts.iter().flat_map(|start| numbers_from(*start)));
@@ -45,7 +45,7 @@ impl Plan {
         let first_numbers =
             Vec::from_iter(at_known_starts.into_iter().filter(|(at, _)| *at == start));
         let foreign = self.likeliest(&text, &first_numbers, &later_numbers);
-        let may_be_prefixed = |candidate: &&Placed| self.may_be_prefixed(&text, candidate, foreign);
+        let may_be_prefixed = |candidate: &&NumberAt| self.may_be_prefixed(&text, candidate, foreign);
         let guesses = Vec::from_iter(later_numbers.iter().filter(may_be_prefixed));
         let guess = guesses
             .iter()
@@ -79,7 +79,7 @@ impl Plan {
         starts
     }
 
-    fn numbers_at(&self, text: &str, start: usize) -> Vec<Placed> {
+    fn numbers_at(&self, text: &str, start: usize) -> Vec<NumberAt> {
         let numbers = self.numbers_in(text.get(start..).unwrap_or_default());
         numbers.into_iter().map(|number| (start, number)).collect()
     }
@@ -97,13 +97,13 @@ impl Plan {
     fn likeliest<'a>(
         &self,
         text: &str,
-        first: &'a [Placed],
-        later: &'a [Placed],
-    ) -> Option<&'a Placed> {
+        first: &'a [NumberAt],
+        later: &'a [NumberAt],
+    ) -> Option<&'a NumberAt> {
         let has_sign_before = |at: usize| text.get(..at).is_some_and(|lead| !is_digits(lead));
         // The end of any string of digits can be read as some number, so a later candidate needs a
         // sign of where it begins.
-        let is_marked = |(at, number): &&Placed| {
+        let is_marked = |(at, number): &&NumberAt| {
             let follows_code = has_sign_before(*at) && number.spelling != Spelling::E164;
             let follows_sign = text
                 .get(..*at)
@@ -112,8 +112,8 @@ impl Plan {
             !self.is_domestic(number)
                 && (is_abroad || follows_sign || (follows_code && self.is_whole(number)))
         };
-        let is_assigned = |(_, number): &&Placed| number.is_assigned();
-        let is_plausible = |(_, number): &&Placed| self.is_plausible(number);
+        let is_assigned = |(_, number): &&NumberAt| number.is_assigned();
+        let is_plausible = |(_, number): &&NumberAt| self.is_plausible(number);
         (first.iter().find(is_assigned))
             .or_else(|| {
                 first
@@ -151,7 +151,7 @@ impl Plan {
     }
 
     /// Whether this may be a domestic number behind a prefix that is not known yet.
-    fn may_be_prefixed(&self, text: &str, placed: &Placed, foreign: Option<&Placed>) -> bool {
+    fn may_be_prefixed(&self, text: &str, placed: &NumberAt, foreign: Option<&NumberAt>) -> bool {
         let (at, number) = placed;
         let is_foreign_after_all = foreign
             .is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit(*at, foreign));
@@ -170,7 +170,7 @@ impl Plan {
 
     /// Whether the guess of a domestic number behind an unknown prefix is likelier than the foreign
     /// number.
-    fn outweighs(&self, guessed: &Placed, placed: &Placed) -> bool {
+    fn outweighs(&self, guessed: &NumberAt, placed: &NumberAt) -> bool {
         let (guess_at, guess) = guessed;
         let (at, foreign) = placed;
         let is_confirmed = self.format.is_confirmed;
@@ -187,7 +187,7 @@ impl Plan {
         !(is_confirmed && is_weak)
     }
 
-    fn judge(&self, text: &str, placed: &Placed, has_no_other_reading: bool) -> Reading {
+    fn judge(&self, text: &str, placed: &NumberAt, has_no_other_reading: bool) -> Reading {
         let (at, number) = placed;
         let is_premium = number.is_premium();
         if self.is_free(number.region) && !is_premium {
@@ -258,15 +258,15 @@ fn has_rates_of(one: &Region, other: &Region) -> bool {
 
 /// Whether the offset `at` is within the exit code of a foreign number. The second zero of 00 looks
 /// like a national prefix.
-fn is_in_exit(at: usize, placed: &Placed) -> bool {
+fn is_in_exit(at: usize, placed: &NumberAt) -> bool {
     let (start, foreign) = placed;
     (*start..=start + foreign.exit_length().unwrap_or_default()).contains(&at)
 }
 
 /// Whether digits that no plan lists are a local number without its area code, or a number in a
 /// newly assigned range.
-fn is_local(text: &str, numbers: &[Placed]) -> bool {
-    let is_in_new_range = |(_, number): &Placed| {
+fn is_local(text: &str, numbers: &[NumberAt]) -> bool {
+    let is_in_new_range = |(_, number): &NumberAt| {
         let is_national = matches!(number.spelling, Spelling::National | Spelling::Bare);
         let is_usual = number.spelling != Spelling::Bare || number.region.is_bare_usual();
         let has_usual_length = number.national.len() == number.region.usual_length();
@@ -275,10 +275,10 @@ fn is_local(text: &str, numbers: &[Placed]) -> bool {
     (is_digits(text) && text.len() < E164_DIGITS) || numbers.iter().any(is_in_new_range)
 }
 
-fn written(text: &str, placed: &Placed) -> Option<Written> {
+fn written(text: &str, placed: &NumberAt) -> Option<Written> {
     let (at, number) = placed;
     let prefix = text.get(..*at)?.to_owned();
-    let is_sound = TrunkPrefixes::are_sound(std::slice::from_ref(&prefix));
+    let is_sound = TrunkPrefixes::are_valid(std::slice::from_ref(&prefix));
     is_sound.then_some(Written {
         prefix,
         is_e164: number.spelling == Spelling::E164,

@@ -19,7 +19,7 @@ pub(crate) const MAX_EXIT: usize = 8;
 /// A line for each region: its code, and its emergency numbers.
 const EMERGENCY_NUMBERS: &str = include_str!("emergency.txt");
 /// A three-digit emergency number that this many regions have is never blocked in any region.
-const WIDESPREAD: usize = 10;
+const MIN_WIDESPREAD_REGIONS: usize = 10;
 
 /// The regions of each calling code, its main one first.
 static REGIONS: LazyLock<BTreeMap<u16, Vec<Region>>> = LazyLock::new(|| {
@@ -217,7 +217,7 @@ pub(crate) fn emergency_numbers(home: Option<&Region>) -> BTreeSet<&'static str>
         for number in lines.flat_map(|line| line.split(' ').skip(1)) {
             *regions.entry(number).or_default() += 1;
         }
-        regions.retain(|number, count| number.len() == 3 && *count >= WIDESPREAD);
+        regions.retain(|number, count| number.len() == 3 && *count >= MIN_WIDESPREAD_REGIONS);
         regions.into_keys().collect()
     });
     let of_home = home

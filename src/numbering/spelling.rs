@@ -174,7 +174,7 @@ pub(crate) fn is_digits(text: &str) -> bool {
 
 /// Normalises the user part of a URI: decodes its escapes, and removes visual separators and a
 /// trailing `#`.
-pub(crate) fn plain(dialled: &str) -> String {
+pub(crate) fn normalise_dialled(dialled: &str) -> String {
     const ESCAPES: [(&str, &str); 4] = [("%2B", "+"), ("%23", "#"), ("%2A", "*"), ("%20", "")];
     let mut text = dialled.to_ascii_uppercase();
     if text.contains('%') {

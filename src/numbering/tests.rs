@@ -22,7 +22,7 @@ fn plan(home: &str, always: &[&str]) -> Plan {
     )
 }
 
-fn behind(home: &str, prefix: &str, is_e164: bool) -> Plan {
+fn plan_with_trunk_prefix(home: &str, prefix: &str, is_e164: bool) -> Plan {
     let format = TrunkFormat {
         prefixes: vec![prefix.to_owned()],
         is_e164,
@@ -113,9 +113,9 @@ fn the_reading_and_the_prefixes_agree() {
         ("002345252612345678", "+252 SO"),
         ("002345112", ""),
     ];
-    expect_agreement(&behind("DE", "002345", true), HOME_ONLY, &prefixed);
+    expect_agreement(&plan_with_trunk_prefix("DE", "002345", true), HOME_ONLY, &prefixed);
     let escaped = [("77%230025290123401", "+252 SO"), ("77#0305550199", "")];
-    expect_agreement(&behind("DE", "77#", false), HOME_ONLY, &escaped);
+    expect_agreement(&plan_with_trunk_prefix("DE", "77#", false), HOME_ONLY, &escaped);
 }
 
 #[test]

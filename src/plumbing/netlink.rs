@@ -21,7 +21,7 @@ pub use self::route::{
     Link, Prefix, addresses, addresses_beyond_links, destinations, has_address, links,
     namespace_number, neighbours, neighbours_on, routes, unanswered_neighbours,
 };
-pub use self::write::{Begun, Writer, new_attribute, text_attribute};
+pub use self::write::{StartOffset, Writer, new_attribute, text_attribute};
 
 /// Marks a request.
 pub const NLM_F_REQUEST: u16 = 1;

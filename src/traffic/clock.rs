@@ -70,7 +70,7 @@ pub(super) fn readable(socket: &UdpSocket, at_most: Duration) -> io::Result<bool
 
 /// Whether a receive failed for a transient reason: the wait was over, a signal came, or an earlier
 /// datagram of ours was refused by its target (Linux reports that on the next call).
-pub(super) fn passes(error: &io::Error) -> bool {
+pub(super) fn is_transient(error: &io::Error) -> bool {
     use io::ErrorKind::{
         ConnectionRefused, HostUnreachable, Interrupted, NetworkUnreachable, TimedOut, WouldBlock,
     };

@@ -30,7 +30,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 /// The prefix of every namespace's name.
 const PREFIX: &str = "palisade-demo-";
 /// Where `ip netns` keeps the names.
-const KEPT_IN: &str = "/run/netns";
+const NETNS_DIRECTORY: &str = "/run/netns";
 /// Where distributions put `ip`.
 const IP_PATHS: [&str; 4] = ["/usr/sbin/ip", "/sbin/ip", "/usr/bin/ip", "/bin/ip"];
 /// Distinguishes the networks of one process.
@@ -197,7 +197,7 @@ impl Namespaces {
     /// When the namespace is gone.
     pub fn handle(&self, namespace: DemoNamespace) -> Result<NamespaceHandle, NamespaceError> {
         let name = self.name(namespace);
-        match File::open(Path::new(KEPT_IN).join(&name)) {
+        match File::open(Path::new(NETNS_DIRECTORY).join(&name)) {
             Ok(namespace) => Ok(NamespaceHandle { namespace, name }),
             Err(source) => Err(NamespaceError::Enter { name, source }),
         }
@@ -430,7 +430,7 @@ fn stem(pid: u32, serial: u32) -> String {
 }
 
 fn names() -> Result<Vec<String>, NamespaceError> {
-    match std::fs::read_dir(KEPT_IN) {
+    match std::fs::read_dir(NETNS_DIRECTORY) {
         Ok(entries) => entries
             .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
             .collect::<io::Result<_>>()

@@ -24,13 +24,13 @@ use super::stop::Stop;
 
 /// The maximum number of simultaneous connections: a few browsers with an event stream each.
 /// Further ones are closed immediately.
-const CONNECTIONS: usize = 64;
+const MAX_CONNECTIONS: usize = 64;
 /// Bytes moved at a time.
 const CHUNK_BYTES: usize = 16 << 10;
 /// How long a copying thread waits before it checks the stop flag again.
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// The timeout for a connection inside the machine.
-const CONNECT: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An error of the relay.
 #[derive(Debug, thiserror::Error)]
@@ -74,7 +74,7 @@ pub fn inner(path: &Path, target: SocketAddr, stop: &Stop) -> Result<(), RelayEr
         .and_then(|()| {
             serve(
                 || listener.accept().map(|(stream, _peer)| stream),
-                move || TcpStream::connect_timeout(&target, CONNECT),
+                move || TcpStream::connect_timeout(&target, CONNECT_TIMEOUT),
                 stop,
             )
         });
@@ -121,13 +121,13 @@ fn serve<A: Side, B: Side>(
     while !stop.ended() {
         let near = match accept() {
             Ok(near) => near,
-            Err(error) if transient(&error) => {
+            Err(error) if is_transient(&error) => {
                 stop.wait(Duration::from_millis(10));
                 continue;
             }
             Err(error) => return Err(RelayError::Accept(error)),
         };
-        if open.load(Ordering::SeqCst) >= CONNECTIONS {
+        if open.load(Ordering::SeqCst) >= MAX_CONNECTIONS {
             continue;
         }
         open.fetch_add(1, Ordering::SeqCst);
@@ -179,7 +179,7 @@ fn pump(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()>
         match from.read(&mut buffer) {
             Ok(0) => break,
             Ok(count) => to.write_all(buffer.get(..count).unwrap_or_default())?,
-            Err(error) if transient(&error) => {}
+            Err(error) if is_transient(&error) => {}
             Err(error) => return Err(error),
         }
     }
@@ -188,7 +188,7 @@ fn pump(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()>
 
 /// Whether an accept or a read failed only because nothing was there, or because a peer had gone
 /// before it was accepted.
-fn transient(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, Interrupted, TimedOut, WouldBlock};
     [ConnectionAborted, Interrupted, TimedOut, WouldBlock].contains(&error.kind())
 }

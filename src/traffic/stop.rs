@@ -70,7 +70,7 @@ impl Stop {
     }
 
     /// Whether statistics were asked for since the last call.
-    pub fn report_wanted(&self) -> bool {
+    pub fn take_report_request(&self) -> bool {
         self.shared.report.swap(false, Ordering::SeqCst)
     }
 
@@ -132,8 +132,8 @@ mod tests {
     fn a_line_asks_for_a_report_and_the_end_of_input_ends() {
         let stop = Stop::new();
         stop.follow(&b"report\n"[..]);
-        assert!(stop.report_wanted());
-        assert!(!stop.report_wanted());
+        assert!(stop.take_report_request());
+        assert!(!stop.take_report_request());
         assert!(stop.ended());
     }
 

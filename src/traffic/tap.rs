@@ -33,7 +33,7 @@ const QUEUED_RECORDS: usize = 4_096;
 /// capture would.
 const SNAP_BYTES: usize = 65_535;
 /// Time given to the writers to end. One that waits for a reader of a FIFO is left behind.
-const FINISH: Duration = Duration::from_secs(2);
+const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Raw IPv4 or IPv6, distinguished by the version nibble (LINKTYPE_RAW).
 const LINK_TYPE_RAW: u32 = 101;
 /// The pcap magic number for native byte order and microsecond timestamps.
@@ -173,7 +173,7 @@ impl Tap {
         for Output { records, finished } in outputs {
             drop(records);
             // An error means that the writer has ended already: nothing is left to wait for.
-            let _ = finished.recv_timeout(FINISH);
+            let _ = finished.recv_timeout(FINISH_TIMEOUT);
         }
     }
 }

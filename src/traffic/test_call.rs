@@ -38,7 +38,7 @@ const ECHO_LIMIT: Duration = Duration::from_secs(24);
 /// How long the last packets may take to come back.
 const LAST_ECHO_LIMIT: Duration = Duration::from_secs(1);
 /// How long the end of the call, and that of the registration, may take.
-const PARTING_LIMIT: Duration = Duration::from_secs(1);
+const TEARDOWN_LIMIT: Duration = Duration::from_secs(1);
 /// The seconds for which the phone registers. Asterisk grants no less.
 const REGISTRATION_SECONDS: u32 = 60;
 /// The size of the audio receive buffer, enough for a packet of 120 ms.
@@ -68,7 +68,7 @@ pub fn call(caller: &Caller<'_>) -> io::Result<TestCall> {
         status => return Ok(failed(TestCallFault::RegistrationRefused, status)),
     }
     let result = call_echo(&mut phone, &audio, began + ECHO_LIMIT);
-    phone.register(0, PARTING_LIMIT)?;
+    phone.register(0, TEARDOWN_LIMIT)?;
     result
 }
 
@@ -98,7 +98,7 @@ fn call_echo(
         Some(stream) => talk(phone, &mut dialog, audio, stream, echo_deadline),
         None => Ok(failed(TestCallFault::UnusableSdp, None)),
     };
-    phone.hang_up(&mut dialog, PARTING_LIMIT)?;
+    phone.hang_up(&mut dialog, TEARDOWN_LIMIT)?;
     Ok(TestCall {
         setup_millis,
         ..result?
@@ -168,7 +168,7 @@ fn send(socket: &UdpSocket, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
         Err(error) if error.raw_os_error() == Some(rustix::io::Errno::MSGSIZE.raw_os_error()) => {
             Ok(())
         }
-        Err(error) if clock::passes(&error) => Ok(()),
+        Err(error) if clock::is_transient(&error) => Ok(()),
         Err(error) => Err(error),
     }
 }
@@ -186,7 +186,7 @@ fn receive<'a>(
     match socket.recv_from(buffer) {
         Ok((length, sender)) if sender.ip() == from => Ok(buffer.get(..length)),
         Ok(_) => Ok(None),
-        Err(error) if clock::passes(&error) => Ok(None),
+        Err(error) if clock::is_transient(&error) => Ok(None),
         Err(error) => Err(error),
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use sip::Message;
 
 /// Validity of a registration that asks for none (RFC 3261, 10.3 leaves it to the registrar).
-const VALIDITY: Duration = Duration::from_secs(3_600);
+const DEFAULT_VALIDITY: Duration = Duration::from_secs(3_600);
 
 /// The value as text. Invalid UTF-8 is replaced, and a missing value is empty.
 pub(super) fn text(value: Option<&[u8]>) -> String {
@@ -30,7 +30,7 @@ pub(super) fn validity(message: &Message<'_>) -> Duration {
         .find_map(|header| expires_parameter(&text(Some(header.value))));
     parameter
         .or(message.expires())
-        .map_or(VALIDITY, |seconds| Duration::from_secs(seconds.into()))
+        .map_or(DEFAULT_VALIDITY, |seconds| Duration::from_secs(seconds.into()))
 }
 
 fn expires_parameter(contact: &str) -> Option<u32> {

@@ -21,7 +21,7 @@ use crate::wire_cluster::binary;
 
 const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Fields of the summary, the last line.
-const SUMMARY: [&str; 10] = [
+const SUMMARY_FIELDS: [&str; 10] = [
     "type",
     "file",
     "packets",
@@ -34,7 +34,7 @@ const SUMMARY: [&str; 10] = [
     "elapsed_seconds",
 ];
 /// Fields of each attack's line.
-const ATTACK: [&str; 15] = [
+const ATTACK_FIELDS: [&str; 15] = [
     "type",
     "source",
     "source_port",
@@ -53,7 +53,7 @@ const ATTACK: [&str; 15] = [
 ];
 
 /// Fields of each note's line.
-const NOTE: [&str; 8] = [
+const NOTE_FIELDS: [&str; 8] = [
     "type", "kind", "source", "victim", "account", "packet", "at", "line",
 ];
 
@@ -109,7 +109,7 @@ fn files_that_are_not_captures_are_refused_by_name() {
 
 /// A capture from `sensors/corpus` with more than ten wrong passwords: a header of 24 bytes, then
 /// packets.
-fn guesser() -> Vec<u8> {
+fn password_guessing_capture() -> Vec<u8> {
     fs::read(Path::new(WORKSPACE).join("sensors/corpus/brute-401-ipv4/capture.pcap")).unwrap()
 }
 
@@ -133,7 +133,7 @@ fn cut(capture: &[u8], max_bytes: usize) -> Vec<u8> {
 #[test]
 fn truncated_packets_and_unsupported_link_types_are_counted() {
     let folder = Scratch::new("capture-unjudged");
-    let whole = guesser();
+    let whole = password_guessing_capture();
     let mut of_wifi = whole.clone();
     of_wifi[20..24].copy_from_slice(&105_u32.to_le_bytes());
     for (name, bytes, of_unknown_link, expected_text) in [
@@ -172,7 +172,7 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
 fn a_damaged_capture_does_not_stop_the_others_and_gzip_is_read() {
     let folder = Scratch::new("capture-damaged");
     let path = |name: &str| folder.path().join(name);
-    let whole = guesser();
+    let whole = password_guessing_capture();
     fs::write(path("killed.pcap"), &whole[..whole.len() / 8]).unwrap();
     fs::write(path("whole.pcap"), &whole).unwrap();
     let packed = Command::new("gzip")
@@ -244,7 +244,7 @@ fn play(path: &Path) -> Vec<Value> {
     assert!(
         notes
             .iter()
-            .all(|note| NOTE.iter().all(|field| note.get(field).is_some())),
+            .all(|note| NOTE_FIELDS.iter().all(|field| note.get(field).is_some())),
         "{notes:?}"
     );
     assert_eq!(
@@ -253,12 +253,12 @@ fn play(path: &Path) -> Vec<Value> {
         "{summary}"
     );
     assert!(
-        SUMMARY.iter().all(|field| summary.get(field).is_some()),
+        SUMMARY_FIELDS.iter().all(|field| summary.get(field).is_some()),
         "{summary}"
     );
     for attack in &attacks {
         assert!(
-            attack["type"] == "attack" && ATTACK.iter().all(|field| attack.get(field).is_some()),
+            attack["type"] == "attack" && ATTACK_FIELDS.iter().all(|field| attack.get(field).is_some()),
             "{attack}"
         );
     }

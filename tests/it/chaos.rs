@@ -26,7 +26,7 @@ use crate::wire_cluster::{WireCluster, binary};
 
 /// The number of writes that must be acknowledged during a fault, to show that the majority
 /// continues.
-const DURING_FAULT: usize = 10;
+const WRITES_DURING_FAULT: usize = 10;
 
 /// A fault and the host that it affects.
 #[derive(Debug, Clone, Copy)]
@@ -118,7 +118,7 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
             }
         }
     }
-    load.wait_for_more(DURING_FAULT, fault);
+    load.wait_for_more(WRITES_DURING_FAULT, fault);
     match fault {
         Fault::Pause(target) => cluster.signal(host(target), "CONT"),
         Fault::Cut(target, _) => heal(cluster, host(target)),

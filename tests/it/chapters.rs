@@ -32,13 +32,13 @@ const CANARY: &[u8] = b"Canary-7f3a91c2!";
 /// that on an idle machine.
 const ERASED_WITHIN: Duration = Duration::from_secs(900);
 /// Short chapters, a short log, and the shortest retention of attack data.
-const ERASING: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\nretention_seconds = 1\nretention_every_seconds = 1\n";
+const ERASING_CONFIG: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\nretention_seconds = 1\nretention_every_seconds = 1\n";
 
 /// The note of each block that fills chapters.
 const NOTE: &str = "to fill chapters";
 
 /// Short chapters and a short log, without erasure.
-const KEEPING: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
+const KEEPING_CONFIG: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
 
 #[test]
 #[ignore = "waits five minutes until attack data may be erased: make erasure"]
@@ -133,7 +133,7 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     cluster.restart(2);
     let mut exit_status = None;
     wait_until("a host that finds no other host gives up", || {
-        exit_status = cluster.ended(2);
+        exit_status = cluster.exit_status(2);
         exit_status.is_some()
     });
     assert_eq!(exit_status.unwrap().code(), Some(1));
@@ -204,7 +204,7 @@ enum Damage {
 fn with_a_returned_host() -> Cluster {
     let mut cluster = Cluster::make(3);
     for host in 0..3 {
-        cluster.configure(host, |text| text + KEEPING);
+        cluster.configure(host, |text| text + KEEPING_CONFIG);
         cluster.restart(host);
     }
     cluster.wait_until_whole();
@@ -283,7 +283,7 @@ fn start(folder: &Scratch) -> Cluster {
     .unwrap();
     let mut cluster = Cluster::make(3);
     for host in 0..3 {
-        cluster.configure(host, |text| text + ERASING);
+        cluster.configure(host, |text| text + ERASING_CONFIG);
         if host == 0 {
             let sensor = format!("[sensor]\nplayback = {capture:?}\n");
             cluster.configure(host, |text| {

@@ -326,7 +326,7 @@ impl Cluster {
     }
 
     /// The exit status of a host's process; `None` while it runs.
-    pub(crate) fn ended(&mut self, host: usize) -> Option<ExitStatus> {
+    pub(crate) fn exit_status(&mut self, host: usize) -> Option<ExitStatus> {
         let process = self.hosts[host].process.as_mut()?;
         let status = process.try_wait().unwrap();
         if status.is_some() {
@@ -375,7 +375,7 @@ impl Cluster {
     }
 
     /// A command's standard output and standard error, whether it succeeds or not.
-    pub(crate) fn says(&self, host: usize, arguments: &[&str]) -> String {
+    pub(crate) fn output_text(&self, host: usize, arguments: &[&str]) -> String {
         let Output { stdout, stderr, .. } = self.palisade(host, arguments);
         String::from_utf8([stdout, stderr].concat()).unwrap()
     }

@@ -37,10 +37,10 @@ fn a_provider_gets_its_key_and_its_pause() {
             .count()
     };
     let add = |cluster: &Cluster, name: &str, url: String| {
-        cluster.says(0, &["feeds", "add", name, &url, "--lasts", "60s"])
+        cluster.output_text(0, &["feeds", "add", name, &url, "--lasts", "60s"])
     };
     let shows = |cluster: &Cluster, part: &str| {
-        wait_until(part, || cluster.says(0, &["feeds", "list"]).contains(part))
+        wait_until(part, || cluster.output_text(0, &["feeds", "list"]).contains(part))
     };
 
     add(

@@ -106,18 +106,18 @@ fn open_with(layout: Layout) -> Firewall {
 fn check_blocks(layout: Layout, world: &mut World) {
     let mut firewall = Firewall::open(layout).unwrap();
     for (source, other, family) in [("10.77.0.2", "10.77.0.3", '4'), ("fd77::2", "fd77::3", '6')] {
-        world.passes(source, 5060);
+        world.assert_passes(source, 5060);
         firewall.apply(&[block(source)], NOW).unwrap();
         for port in [5060, 5090] {
-            world.is_dropped(&mut firewall, source, port, &format!("blocked{family}"));
+            world.assert_dropped(&mut firewall, source, port, &format!("blocked{family}"));
         }
-        world.passes(other, 5060);
+        world.assert_passes(other, 5060);
         firewall
             .apply(&[unblock(source), provisional(source)], NOW)
             .unwrap();
-        world.is_dropped(&mut firewall, source, 5090, &format!("provisional{family}"));
+        world.assert_dropped(&mut firewall, source, 5090, &format!("provisional{family}"));
         firewall.apply(&[unblock(source)], NOW).unwrap();
-        world.passes(source, 5060);
+        world.assert_passes(source, 5060);
     }
 }
 
@@ -150,15 +150,15 @@ fn a_soft_block_closes_only_the_sip_ports() {
             .apply(&[soft_block("10.77.0.2"), soft_block("fd77::2")], NOW)
             .unwrap();
         for port in [5060, 5061] {
-            world.is_dropped(&mut firewall, "10.77.0.2", port, "soft4");
-            world.is_dropped(&mut firewall, "fd77::2", port, "soft6");
+            world.assert_dropped(&mut firewall, "10.77.0.2", port, "soft4");
+            world.assert_dropped(&mut firewall, "fd77::2", port, "soft6");
         }
         let before = drops(&mut firewall, "soft4");
         assert!(!world.refuses_connection(5060));
         assert!(before < drops(&mut firewall, "soft4"));
         for port in [5059, 5062] {
-            world.passes("10.77.0.2", port);
-            world.passes("fd77::2", port);
+            world.assert_passes("10.77.0.2", port);
+            world.assert_passes("fd77::2", port);
         }
         assert!(world.refuses_connection(5062));
         assert!(world.receives_icmp_from("10.77.0.2"));
@@ -182,10 +182,10 @@ fn the_more_specific_list_entry_overrides_every_block() {
                 NOW,
             )
             .unwrap();
-        world.is_dropped(&mut firewall, "10.77.1.2", 5060, "denied_nets4");
-        world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
-        world.is_dropped(&mut firewall, "fd77::4", 5060, "denied_nets6");
-        world.passes("fd77::3", 5060);
+        world.assert_dropped(&mut firewall, "10.77.1.2", 5060, "denied_nets4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
+        world.assert_dropped(&mut firewall, "fd77::4", 5060, "denied_nets6");
+        world.assert_passes("fd77::3", 5060);
         firewall
             .apply(
                 &[
@@ -196,19 +196,19 @@ fn the_more_specific_list_entry_overrides_every_block() {
                 NOW,
             )
             .unwrap();
-        world.passes("10.77.0.2", 5060);
-        world.passes("fd77::2", 5060);
-        world.is_dropped(&mut firewall, "10.77.0.3", 5060, "denied4");
-        world.is_dropped(&mut firewall, "fd77::3", 5060, "denied6");
-        world.is_dropped(&mut firewall, "10.77.1.2", 5060, "denied_nets4");
+        world.assert_passes("10.77.0.2", 5060);
+        world.assert_passes("fd77::2", 5060);
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "denied4");
+        world.assert_dropped(&mut firewall, "fd77::3", 5060, "denied6");
+        world.assert_dropped(&mut firewall, "10.77.1.2", 5060, "denied_nets4");
         let disallow = Change::Disallow("10.77.0.0/24".parse().unwrap());
         let undeny = Change::Undeny("10.77.0.0/16".parse().unwrap());
         firewall
             .apply(&[disallow, undeny, unblock("10.77.0.3")], NOW)
             .unwrap();
-        world.passes("10.77.1.2", 5060);
-        world.passes("10.77.0.3", 5060);
-        world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
+        world.assert_passes("10.77.1.2", 5060);
+        world.assert_passes("10.77.0.3", 5060);
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
     });
 }
 
@@ -254,8 +254,8 @@ fn a_soft_block_closes_up_to_64_port_ranges() {
             Firewall::open(on_ports(&on_devices(&[WIRE]), &ranges).unwrap()).unwrap();
         firewall.converge(&Desired::default(), NOW).unwrap();
         firewall.apply(&[soft_block("10.77.0.2")], NOW).unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.2", 20_635, "soft4");
-        world.passes("10.77.0.2", 20_636);
+        world.assert_dropped(&mut firewall, "10.77.0.2", 20_635, "soft4");
+        world.assert_passes("10.77.0.2", 20_636);
         let soft_blocked = until(&["10.77.0.2"], NOW.after(HOUR));
         assert!(
             firewall
@@ -289,8 +289,8 @@ fn a_block_expires_in_the_kernel() {
         wait_until("both blocks end", || {
             elements("blocked4").is_empty() && elements("blocked6").is_empty()
         });
-        world.passes("10.77.0.2", 5060);
-        world.passes("fd77::2", 5060);
+        world.assert_passes("10.77.0.2", 5060);
+        world.assert_passes("fd77::2", 5060);
         let over = Change::Block {
             address: ip("10.77.0.3"),
             lasts: Duration::ZERO,
@@ -432,9 +432,9 @@ fn converging_repairs_foreign_changes_to_the_sets() {
             let again = firewall.converge(&desired, now()).unwrap();
             assert!(again.is_none(), "{disturbance}: {again:?}");
         }
-        world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
-        world.is_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
-        world.is_dropped(&mut firewall, "10.77.0.4", 5060, "provisional4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
+        world.assert_dropped(&mut firewall, "10.77.0.4", 5060, "provisional4");
     });
 }
 
@@ -497,9 +497,9 @@ fn converging_repairs_foreign_changes_to_the_table() {
             assert_eq!(drift.table, TableState::Rebuilt, "{disturbance}");
             let again = firewall.converge(&desired, now()).unwrap();
             assert!(again.is_none(), "{disturbance}: {again:?}");
-            world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
-            world.is_dropped(&mut firewall, "fd77::2", 5090, "blocked6");
-            world.passes("10.77.1.2", 5060);
+            world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
+            world.assert_dropped(&mut firewall, "fd77::2", 5090, "blocked6");
+            world.assert_passes("10.77.1.2", 5060);
         }
     });
 }
@@ -513,7 +513,7 @@ fn a_new_block_rebuilds_a_deleted_table() {
         nft(&["delete", "table", "netdev", "palisade"]);
         let applied = firewall.apply(&[block("10.77.0.2")], NOW).unwrap();
         assert_eq!((applied.added, applied.table), (1, TableState::Rebuilt));
-        world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
     });
 }
 
@@ -524,15 +524,15 @@ fn a_restart_keeps_elements_and_counters() {
         world.connect_peer(TEST);
         let mut old_firewall = open();
         old_firewall.converge(&everything(), now()).unwrap();
-        world.is_dropped(&mut old_firewall, "10.77.0.2", 5090, "blocked4");
+        world.assert_dropped(&mut old_firewall, "10.77.0.2", 5090, "blocked4");
         let before = nft(&["-s", "-t", "list", "ruleset"]);
         drop(old_firewall);
-        world.passes("10.77.1.2", 5090);
+        world.assert_passes("10.77.1.2", 5090);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         assert_eq!(nft(&["-s", "-t", "list", "ruleset"]), before);
         assert_eq!(drops(&mut firewall, "blocked4"), 1);
         assert_eq!(elements("blocked4"), ["10.77.0.2"]);
-        world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
         assert!(firewall.converge(&everything(), now()).unwrap().is_none());
     });
 }
@@ -544,7 +544,7 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
         world.connect_peer(TEST);
         let mut firewall = open();
         firewall.converge(&everything(), now()).unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
         let layout = on_devices(&[WIRE]);
         let ports = PortRange {
             first: 5080,
@@ -563,12 +563,12 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
             TableState::Intact
         );
         assert!(on_ports(&layout, &[]).is_err());
-        world.passes("10.77.0.3", 5060);
-        world.is_dropped(&mut firewall, "10.77.0.3", 5085, "soft4");
+        world.assert_passes("10.77.0.3", 5060);
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5085, "soft4");
         assert_eq!(drops(&mut firewall, "soft4"), 2);
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo"])).unwrap();
-        world.passes("10.77.0.3", 5060);
+        world.assert_passes("10.77.0.3", 5060);
         assert!(firewall.converge(&everything(), now()).unwrap().is_none());
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo", WIRE])).unwrap();
@@ -576,7 +576,7 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
             firewall.mode().to_string(),
             format!("enforcing on lo, {WIRE}")
         );
-        world.is_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
     });
 }
 
@@ -589,7 +589,7 @@ fn blocks_move_from_the_inet_table_to_the_netdev_table() {
         old_firewall.converge(&everything(), now()).unwrap();
         drop(old_firewall);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
         assert!(!nft(&["list", "tables"]).contains("inet"));
         let drift = firewall.converge(&everything(), now()).unwrap();
         assert!(drift.is_none(), "{drift:?}");
@@ -615,7 +615,7 @@ fn a_resized_set_keeps_its_elements() {
         assert!(loaded.success());
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         assert!(!nft(&["list", "table", "netdev", "palisade"]).contains("size 4096"));
-        world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
         let drift = firewall.converge(&everything(), now()).unwrap();
         assert!(drift.is_none(), "{drift:?}");
     });
@@ -823,7 +823,7 @@ fn a_device_that_appears_later_is_protected_by_the_next_convergence() {
         let drift = firewall.converge(&desired, now()).unwrap();
         assert_eq!((drift.added, drift.table), (0, TableState::Rebuilt));
         assert_eq!(firewall.mode().to_string(), format!("enforcing on {WIRE}"));
-        world.is_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
     });
 }
 

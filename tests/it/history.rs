@@ -17,7 +17,7 @@ use crate::support::wait_until;
 use crate::wire_cluster::binary;
 
 /// Short chapters and a short log, so that past states need the chapters.
-const SHORT: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
+const SHORT_LOG_CONFIG: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
 /// The compared requests.
 const REQUESTS: [&str; 6] = [
     "/blocks?per=200",
@@ -31,7 +31,7 @@ const REQUESTS: [&str; 6] = [
 #[test]
 fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     let mut cluster = Cluster::make(1);
-    cluster.configure(0, |text| text + SHORT);
+    cluster.configure(0, |text| text + SHORT_LOG_CONFIG);
     cluster.restart(0);
     cluster.wait_until_whole();
     for number in 0..100 {

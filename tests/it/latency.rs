@@ -35,11 +35,11 @@ use crate::wire::{start_sinks, wait_for_probes};
 use crate::wire_cluster::WireCluster;
 
 /// Default number of runs: enough to check that the measurement works.
-const FEW: u8 = 5;
+const DEFAULT_RUNS: u8 = 5;
 /// Maximum number of runs: each needs an address.
-const MOST: u8 = 100;
+const MAX_RUNS: u8 = 100;
 /// Time between two probes to one host; the resolution of the results.
-const PACE: Duration = Duration::from_micros(500);
+const PROBE_INTERVAL: Duration = Duration::from_micros(500);
 
 #[test]
 fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
@@ -49,7 +49,7 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
     let requested_runs = std::env::var("PALISADE_LATENCY_RUNS")
         .ok()
         .and_then(|runs| runs.parse().ok());
-    let runs: u8 = requested_runs.unwrap_or(FEW).min(MOST);
+    let runs: u8 = requested_runs.unwrap_or(DEFAULT_RUNS).min(MAX_RUNS);
     let cluster = WireCluster::start();
     // With this rule the fourth neighbour would be blocked before its tenth rejection.
     output_of(&mut cluster.palisade(
@@ -106,7 +106,7 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
     let stop = Stop::new();
     let sinks = start_sinks(network, &stop);
     let listen = address(DemoNamespace::Host1);
-    let start = move || Registrar::start_at(listen, with_accounts(u32::from(MOST)), None);
+    let start = move || Registrar::start_at(listen, with_accounts(u32::from(MAX_RUNS)), None);
     let mut registrar = thread_in(network, DemoNamespace::Host1, start)
         .join()
         .unwrap();
@@ -115,8 +115,8 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
         run: RunId(run),
         source: SocketAddr::new(attacker, 5999),
         targets: DemoNamespace::HOSTS.map(address).to_vec(),
-        pace: PACE,
-        numbers: prober::NUMBERS,
+        pace: PROBE_INTERVAL,
+        numbers: prober::MAX_PROBES,
     };
     let prober = thread_in(network, DemoNamespace::Attacker, {
         let stop = prober_stop.clone();

@@ -99,7 +99,7 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     assert!(
         fixture
             .cluster
-            .says(1, &["license", "show"])
+            .output_text(1, &["license", "show"])
             .contains(OTHER)
     );
     fixture.cluster.wait_for_one_state();
@@ -224,13 +224,13 @@ impl LicenseFixture {
     }
 
     fn run(&self, arguments: &[&str]) -> (i32, String) {
-        settled(|| self.cluster.palisade(0, arguments))
+        retry_until_settled(|| self.cluster.palisade(0, arguments))
     }
 
     fn join(&mut self) -> (i32, String) {
         let (code, issued) = self.run(&["cluster", "token", "add"]);
         assert_eq!(code, 0, "{issued}");
-        settled(|| {
+        retry_until_settled(|| {
             self.cluster
                 .join(issued.lines().next().unwrap(), 0, "host3")
         })
@@ -238,7 +238,7 @@ impl LicenseFixture {
 }
 
 /// Repeats a command while the cluster elects a leader or raises its level.
-fn settled(mut run: impl FnMut() -> Output) -> (i32, String) {
+fn retry_until_settled(mut run: impl FnMut() -> Output) -> (i32, String) {
     let mut last = (0, String::new());
     wait_until("the cluster answers", || {
         last = outcome(run());

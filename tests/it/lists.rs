@@ -55,7 +55,7 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
 }
 
 /// Maximum memory growth during imports: a file of 32 MiB, 262,144 entries and the usual overhead.
-const MOST_GROWTH: u64 = 96 << 20;
+const MAX_GROWTH: u64 = 96 << 20;
 
 #[test]
 fn importing_an_invalid_list_is_refused_with_bounded_memory() {
@@ -92,7 +92,7 @@ fn importing_an_invalid_list_is_refused_with_bounded_memory() {
         "{printed}"
     );
     let growth = cluster.peak_memory(0).saturating_sub(before);
-    assert!(growth < MOST_GROWTH, "{growth} bytes more");
+    assert!(growth < MAX_GROWTH, "{growth} bytes more");
     let listed = String::from_utf8(cluster.palisade(0, &["deny", "list"]).stdout).unwrap();
     assert!(listed.contains("the denylist is empty"), "{listed}");
 }

@@ -23,14 +23,14 @@ use crate::support::wait_until;
 use crate::wire_cluster::binary;
 
 /// Short chapters and a short log, so that a rebuild from the first entry needs the chapters.
-const SHORT: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
+const SHORT_LOG_CONFIG: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
 /// Enough for several chapters.
 const BLOCKS: u8 = 199;
 
 #[test]
 fn projections_rebuilt_live_and_offline_are_equal() {
     let mut cluster = Cluster::make(1);
-    cluster.configure(0, |text| text + SHORT);
+    cluster.configure(0, |text| text + SHORT_LOG_CONFIG);
     cluster.restart(0);
     cluster.wait_until_whole();
     // Chapters are cut at clock ticks. A fast host would put all blocks into one long chapter.

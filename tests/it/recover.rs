@@ -19,13 +19,13 @@ use crate::support::wait_until;
 use crate::wire_cluster::binary;
 
 /// Short chapters, so that both the old and the new cluster seal some.
-const SHORT: &str = "\n[log]\nchapter_entries = 64\n";
+const SHORT_CHAPTERS: &str = "\n[log]\nchapter_entries = 64\n";
 
 /// A cluster that has sealed two chapters.
 fn with_sealed_chapters(hosts: usize) -> Cluster {
     let mut cluster = Cluster::make(hosts);
     for host in 0..hosts {
-        cluster.configure(host, |text| text + SHORT);
+        cluster.configure(host, |text| text + SHORT_CHAPTERS);
         cluster.restart(host);
     }
     cluster.wait_until_whole();
@@ -181,7 +181,7 @@ fn hosts_join_a_forced_cluster_and_have_its_whole_log() {
             log.contains("chapters fetched") && !log.contains("ERROR"),
             "{log}"
         );
-        assert_eq!(cluster.ended(host), None);
+        assert_eq!(cluster.exit_status(host), None);
     }
 }
 
@@ -198,7 +198,7 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     assert!(text(&sound.stderr).contains("not damaged"), "{sound:?}");
     flip_the_last_block(cluster.data(0));
     cluster.restart(0);
-    wait_until("the host refuses to start", || cluster.ended(0).is_some());
+    wait_until("the host refuses to start", || cluster.exit_status(0).is_some());
     let cut = recover(&cluster, &["--accept-tail-loss"]);
     assert!(cut.status.success(), "{cut:?}");
     assert!(text(&cut.stdout).contains("lost: entries "), "{cut:?}");

@@ -144,7 +144,7 @@ fn start() -> (WireCluster, Systems) {
 }
 
 /// The exit code and the output.
-fn ended(
+fn code_and_output(
     Output {
         status,
         stdout,
@@ -162,7 +162,7 @@ fn selftest(
     namespace: DemoNamespace,
     arguments: &[&str],
 ) -> (Option<i32>, String) {
-    ended(
+    code_and_output(
         cluster
             .palisade(namespace, &[&["selftest"], arguments].concat())
             .output()
@@ -171,7 +171,7 @@ fn selftest(
 }
 
 /// Whether the line of a system contains this text.
-fn says(text: &str, system: &str, what: &str) -> bool {
+fn line_contains(text: &str, system: &str, what: &str) -> bool {
     text.lines()
         .any(|line| line.starts_with(system) && line.contains(what))
 }
@@ -184,7 +184,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     let (mut cluster, _systems) = start();
     let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(
-        code == Some(0) && SYSTEMS.iter().all(|system| says(&output, system, "passed")),
+        code == Some(0) && SYSTEMS.iter().all(|system| line_contains(&output, system, "passed")),
         "{code:?} {output}"
     );
     let (code, output) = selftest(
@@ -197,7 +197,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         "{code:?} {output}"
     );
     wait_until("another host shows the result", || {
-        let status = ended(
+        let status = code_and_output(
             cluster
                 .palisade(DemoNamespace::Host3, &["cluster", "status"])
                 .output()
@@ -205,7 +205,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         )
         .1;
         SYSTEMS.iter().all(|system| {
-            says(
+            line_contains(
                 &status,
                 "host1: ",
                 &format!("{system} is protected, tested 20"),
@@ -226,7 +226,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     wait_until("the host is excluded", watches);
     let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
     let is_explained = |system| {
-        says(
+        line_contains(
             &output,
             system,
             "excluded this host from protection (repairs)",
@@ -246,14 +246,14 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         code == Some(1)
             && SYSTEMS
                 .iter()
-                .all(|system| says(&output, system, "NOT protected")),
+                .all(|system| line_contains(&output, system, "NOT protected")),
         "{output}"
     );
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "mode", "block"]));
     wait_until("the hosts block again", || cluster.is_whole());
 
     let status = |cluster: &WireCluster| {
-        ended(
+        code_and_output(
             cluster
                 .palisade(DemoNamespace::Host3, &["status"])
                 .output()
@@ -280,7 +280,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         code == Some(1)
             && SYSTEMS
                 .iter()
-                .all(|system| says(&output, system, "NOT protected")),
+                .all(|system| line_contains(&output, system, "NOT protected")),
         "{output}"
     );
     drop(_flushing);
@@ -295,14 +295,14 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     });
     wait_until("the host is connected again", || cluster.is_whole());
     let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
-    let is_open = says(&output, SYSTEMS[0], "NOT protected") && output.contains("firewall.devices");
+    let is_open = line_contains(&output, SYSTEMS[0], "NOT protected") && output.contains("firewall.devices");
     assert!(code == Some(1) && is_open, "{output}");
 
     deny_new_address(&cluster, "10.77.0.122");
     wait_until("another host says that the block has no effect", || {
         assert!(is_answered(&cluster, "10.77.0.122"));
         let status = status(&cluster);
-        says(
+        line_contains(
             &status,
             "- host1",
             "blocks have no effect at 10.77.0.20:5060",
@@ -394,17 +394,17 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
     route("delete");
 
     let output_of_command =
-        |place, command| ended(cluster.palisade(place, &[command]).output().unwrap()).1;
+        |place, command| code_and_output(cluster.palisade(place, &[command]).output().unwrap()).1;
     let tls = "TLS is not seen at 10.77.0.20:5061";
     let port = "not seen at 10.77.0.20:5160";
     wait_until("another host names both ports", || {
         let status = output_of_command(DemoNamespace::Host3, "status");
         // Host 2 may have seen the same, and then shares the line.
-        says(&status, "- host1", tls) && says(&status, "- host1", port)
+        line_contains(&status, "- host1", tls) && line_contains(&status, "- host1", port)
     });
     let doctor = output_of_command(DemoNamespace::Host1, "doctor");
     assert!(
-        says(&doctor, "limited  tls", tls) && says(&doctor, "limited  ports", port),
+        line_contains(&doctor, "limited  tls", tls) && line_contains(&doctor, "limited  ports", port),
         "{doctor}"
     );
     assert!(
@@ -466,7 +466,7 @@ fn a_killed_self_test_leaves_no_drop_rule() {
 #[test]
 fn a_single_host_asks_for_a_second_one_to_test_it() {
     let cluster = Cluster::start(1);
-    let (code, output) = ended(cluster.palisade(0, &["selftest"]));
+    let (code, output) = code_and_output(cluster.palisade(0, &["selftest"]));
     assert!(
         code == Some(3) && output.contains("palisade cluster token"),
         "{code:?} {output}"

@@ -26,16 +26,16 @@ use crate::kill::{Write, check_writes};
 use crate::support::{not_run, wait_until};
 
 /// The default number of failure points, spread evenly.
-const FEW: usize = 8;
+const DEFAULT_POINTS: usize = 8;
 /// Hosts tested in parallel: each spends most of the time waiting for its election.
 const PARALLEL: usize = 4;
 /// Writes per scenario: more than the highest point, so that every point is reached.
 const WRITES: usize = 53;
 /// The last call of each kind that fails while the host accepts writes.
-const LAST: usize = 48;
+const LAST_FAILING_CALL: usize = 48;
 /// Calls that fail while a new log is created: the first file is zeroed in 8 pieces and then gets
 /// its header.
-const FRESH: [usize; 5] = [1, 2, 5, 8, 9];
+const FRESH_LOG_CALLS: [usize; 5] = [1, 2, 5, 8, 9];
 /// Spare files that a host keeps ready.
 const SPARES: usize = 2;
 /// The injected failures, in strace's syntax.
@@ -78,7 +78,7 @@ fn no_failing_write_or_sync_loses_an_acknowledged_event() {
         return not_run("syscalls", "strace is not installed");
     }
     let points = chosen(all_points());
-    let writers = PARALLEL.min(points.len().div_ceil(FEW));
+    let writers = PARALLEL.min(points.len().div_ceil(DEFAULT_POINTS));
     let points = Mutex::new(points.into_iter());
     let counts: Vec<Counts> = thread::scope(|scope| {
         let writers: Vec<_> = (0..writers)
@@ -101,9 +101,9 @@ fn no_failing_write_or_sync_loses_an_acknowledged_event() {
 
 fn all_points() -> Vec<FaultPoint> {
     let serving = |call, last| (1..=last).map(move |when| (call, when, Log::Kept));
-    let fresh = |call| FRESH.map(|when| (call, when, Log::Fresh));
-    let calls = serving("pwrite64", LAST)
-        .chain(serving("fdatasync", LAST))
+    let fresh = |call| FRESH_LOG_CALLS.map(|when| (call, when, Log::Fresh));
+    let calls = serving("pwrite64", LAST_FAILING_CALL)
+        .chain(serving("fdatasync", LAST_FAILING_CALL))
         .chain(serving("fsync", 4))
         .chain(serving("rename", 4))
         .chain(fresh("pwrite64"))
@@ -125,7 +125,7 @@ fn all_points() -> Vec<FaultPoint> {
 
 fn chosen(points: Vec<FaultPoint>) -> Vec<FaultPoint> {
     let wanted =
-        std::env::var("PALISADE_FAULT_POINTS").map_or(FEW, |wanted| wanted.parse().unwrap());
+        std::env::var("PALISADE_FAULT_POINTS").map_or(DEFAULT_POINTS, |wanted| wanted.parse().unwrap());
     let step = (points.len() / wanted.clamp(1, points.len())).max(1);
     points.into_iter().step_by(step).collect()
 }
@@ -232,7 +232,7 @@ impl WritingHost {
             while done < WRITES && self.write() {
                 done += 1;
             }
-            ended = self.cluster.ended(0).is_some();
+            ended = self.cluster.exit_status(0).is_some();
             ended || done == WRITES
         });
         !ended
@@ -242,7 +242,7 @@ impl WritingHost {
     fn check_restart(&mut self, point: FaultPoint) {
         self.cluster.restart(0);
         wait_until("the host accepts a write after the fault", || {
-            let ended = self.cluster.ended(0);
+            let ended = self.cluster.exit_status(0);
             assert_eq!(
                 ended,
                 None,

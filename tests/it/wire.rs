@@ -139,7 +139,7 @@ fn the_prober_finds_the_first_dropped_probe() {
         source: SocketAddr::new(DemoNamespace::Attacker.ipv4().unwrap().into(), 5999),
         targets: DemoNamespace::HOSTS.map(address).to_vec(),
         pace: prober::PACE,
-        numbers: prober::NUMBERS,
+        numbers: prober::MAX_PROBES,
     };
     let prober = thread_in(&network, DemoNamespace::Attacker, {
         let stop = prober_stop.clone();

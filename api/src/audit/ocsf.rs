@@ -78,7 +78,7 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> Value {
 
 /// The suffixes of the actions that create something. Any other `POST`, such as a stop, is a
 /// change.
-const CREATING: [&str; 10] = [
+const CREATING_SUFFIXES: [&str; 10] = [
     "add",
     "create",
     "define",
@@ -112,7 +112,7 @@ fn class_and_activity(record: &Record) -> (u32, u32) {
         ("user.change", _) => (ACCOUNT_CHANGE, OTHER),
         ("address.unblock" | "address.delist", _) | (_, Some("DELETE")) => (API_ACTIVITY, 4),
         ("address.block" | "address.deny" | "address.allow", _) => (API_ACTIVITY, 1),
-        (action, Some("POST")) if CREATING.iter().any(|verb| action.ends_with(verb)) => {
+        (action, Some("POST")) if CREATING_SUFFIXES.iter().any(|verb| action.ends_with(verb)) => {
             (API_ACTIVITY, 1)
         }
         ("calls.read", _) | (_, Some("GET")) => (API_ACTIVITY, 2),

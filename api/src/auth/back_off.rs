@@ -23,11 +23,11 @@ const LONGEST_WAIT_OF_ACCOUNT: Duration = Duration::from_secs(8);
 const FORGET_AFTER: Duration = Duration::from_secs(15 * 60);
 /// The maximum number of tracked addresses; the oldest is dropped first. [`SHARED_ATTEMPTS`] limits
 /// the dropped ones as well.
-const MOST_ADDRESSES: usize = 1_024;
+const MAX_TRACKED_ADDRESSES: usize = 1_024;
 /// The burst of attempts that all addresses except loopback share.
 const SHARED_ATTEMPTS: u32 = 60;
 /// The shared allowance grows by one attempt this often: five hashes a second keep a core free.
-const REFILL: Duration = Duration::from_millis(200);
+const REFILL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The number of attempts, and the time of the last one.
 #[derive(Debug, Clone, Copy)]
@@ -110,7 +110,7 @@ impl BackOff {
     }
 
     fn make_room(&mut self) {
-        if self.by_address.len() >= MOST_ADDRESSES {
+        if self.by_address.len() >= MAX_TRACKED_ADDRESSES {
             let oldest = self
                 .by_address
                 .iter()
@@ -134,9 +134,9 @@ struct TokenBucket {
 
 impl TokenBucket {
     fn take(&mut self, now: Instant) -> Result<(), Duration> {
-        let full_at = self.full_at.map_or(now, |at| at.max(now)) + REFILL;
+        let full_at = self.full_at.map_or(now, |at| at.max(now)) + REFILL_INTERVAL;
         let time_until_full = full_at - now;
-        match time_until_full.checked_sub(REFILL * SHARED_ATTEMPTS) {
+        match time_until_full.checked_sub(REFILL_INTERVAL * SHARED_ATTEMPTS) {
             Some(wait) if !wait.is_zero() => Err(wait),
             Some(_) | None => {
                 self.full_at = Some(full_at);
@@ -204,9 +204,9 @@ mod tests {
         for number in 0..u8::try_from(SHARED_ATTEMPTS).unwrap() {
             assert_eq!(back_off.admit(address(number), start), Ok(()));
         }
-        assert_eq!(back_off.admit(address(200), start), Err(REFILL));
+        assert_eq!(back_off.admit(address(200), start), Err(REFILL_INTERVAL));
         assert_eq!(back_off.admit(IpAddr::from([127, 0, 0, 1]), start), Ok(()));
-        assert_eq!(back_off.admit(address(200), start + REFILL), Ok(()));
+        assert_eq!(back_off.admit(address(200), start + REFILL_INTERVAL), Ok(()));
     }
 
     #[test]
@@ -228,13 +228,13 @@ mod tests {
     fn the_table_of_addresses_is_bounded() {
         let mut back_off = BackOff::default();
         let mut now = Instant::now();
-        for number in 0..u32::try_from(MOST_ADDRESSES).unwrap() + 100 {
-            now += REFILL;
+        for number in 0..u32::try_from(MAX_TRACKED_ADDRESSES).unwrap() + 100 {
+            now += REFILL_INTERVAL;
             assert_eq!(
                 back_off.admit(IpAddr::from(number.to_be_bytes()), now),
                 Ok(())
             );
         }
-        assert_eq!(back_off.by_address.len(), MOST_ADDRESSES);
+        assert_eq!(back_off.by_address.len(), MAX_TRACKED_ADDRESSES);
     }
 }

@@ -23,7 +23,7 @@ const LONGEST_INPUT: usize = 128;
 /// How long an unused password stays valid.
 pub(super) const VALID_FOR: Duration = Duration::from_secs(15 * 60);
 /// The maximum number of pending passwords. A further one replaces the oldest.
-pub(super) const MOST_PENDING: usize = 8;
+pub(super) const MAX_PENDING_PASSWORDS: usize = 8;
 
 struct PendingPassword {
     hash: Hash,
@@ -54,7 +54,7 @@ impl OneTimePasswords {
         let password = generate_password(random)?;
         let hash = hash(&normalised(&password), &self.salt);
         let mut pending = lock(&self.pending);
-        if pending.len() >= MOST_PENDING {
+        if pending.len() >= MAX_PENDING_PASSWORDS {
             pending.pop_front();
         }
         pending.extend(hash.map(|hash| PendingPassword {

@@ -16,7 +16,7 @@ const CHARACTERS: RangeInclusive<usize> = 12..=256;
 /// The maximum number of concurrent hashes. Each takes 19 MiB and some 30 ms of a core.
 const HASHES_AT_ONCE: usize = 2;
 /// How long an attempt waits for a permit before the host answers that it is busy.
-const LONGEST_QUEUE: Duration = Duration::from_secs(5);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The first byte of a stored password, which names [`hash`] and its costs. Salt and hash follow.
 const SCHEME: u8 = 1;
 
@@ -70,11 +70,11 @@ impl Hasher {
 
     pub(super) async fn hash(&self, password: String, salt: Salt) -> Result<Hash, ApiError> {
         let permit =
-            tokio::time::timeout(LONGEST_QUEUE, Arc::clone(&self.permits).acquire_owned()).await;
+            tokio::time::timeout(QUEUE_TIMEOUT, Arc::clone(&self.permits).acquire_owned()).await;
         let Ok(Ok(permit)) = permit else {
             return Err(
                 ApiError::new(Code::Busy, "too many attempts are waiting; try again")
-                    .retry_after(LONGEST_QUEUE),
+                    .retry_after(QUEUE_TIMEOUT),
             );
         };
         // The thread keeps the permit, even if the client disconnects.

@@ -23,20 +23,20 @@ pub(crate) const LONGEST: Duration = Duration::from_secs(12 * 60 * 60);
 pub(crate) const LONGEST_IDLE: Duration = Duration::from_secs(60 * 60);
 
 /// The maximum number of sessions of one user at a host, so that no user displaces the others.
-const MOST_OF_USER: usize = 16;
+const MAX_USER_SESSIONS: usize = 16;
 /// The maximum number of the provider's sessions at a host, including those of one-time passwords.
-const MOST_OF_PROVIDER: usize = 256;
+const MAX_PROVIDER_SESSIONS: usize = 256;
 /// The maximum number of all customers' sessions at a host.
-const MOST_OF_CUSTOMERS: usize = MAX_SESSIONS - MOST_OF_PROVIDER;
+const MAX_CUSTOMER_SESSIONS: usize = MAX_SESSIONS - MAX_PROVIDER_SESSIONS;
 
 /// A use is reported once the last use in the log is this old. Other hosts may therefore end an
 /// idle session up to this much too early.
 const REPORT_USE_AFTER: Duration = Duration::from_secs(5 * 60);
 /// The maximum number of cached sessions that other hosts have opened. The least recently used one
 /// is evicted, but not ended.
-const MOST_OF_OTHER_HOSTS: usize = MAX_SESSIONS;
+const MAX_CACHED_SESSIONS: usize = MAX_SESSIONS;
 /// The maximum number of ended sessions that are remembered until the log records their end.
-const MOST_CLOSED: usize = 4 * MAX_SESSIONS;
+const MAX_CLOSED_SESSIONS: usize = 4 * MAX_SESSIONS;
 
 /// The values derived from the secret in a cookie. Only the browser has the secret itself.
 #[derive(Clone, PartialEq, Eq)]
@@ -192,7 +192,7 @@ impl Sessions {
                 .min_by_key(|session| session.idle_deadline)
                 .map(|session| session.record.session);
             if let Some(least_recently_used) = least_recently_used
-                && others.count() >= MOST_OF_OTHER_HOSTS
+                && others.count() >= MAX_CACHED_SESSIONS
             {
                 self.by_id.remove(&least_recently_used);
             }
@@ -222,7 +222,7 @@ impl Sessions {
         let user_sessions = host_sessions.clone().filter(|other| {
             other.kind == CredentialKind::UserSession && other.record.by == new.record.by
         });
-        if user_sessions.clone().count() >= MOST_OF_USER {
+        if user_sessions.clone().count() >= MAX_USER_SESSIONS {
             return user_sessions
                 .min_by_key(|other| other.idle_deadline)
                 .map(|other| other.record.session);
@@ -230,9 +230,9 @@ impl Sessions {
         let is_customer = new.customer.is_some();
         let same_pool = host_sessions.filter(|other| other.customer.is_some() == is_customer);
         let limit = if is_customer {
-            MOST_OF_CUSTOMERS
+            MAX_CUSTOMER_SESSIONS
         } else {
-            MOST_OF_PROVIDER
+            MAX_PROVIDER_SESSIONS
         };
         if same_pool.clone().count() < limit {
             return None;
@@ -302,7 +302,7 @@ impl Sessions {
         self.closed
             .extend(self.by_id.keys().copied().filter(|id| is_chosen(*id)));
         self.closed
-            .drain(..self.closed.len().saturating_sub(MOST_CLOSED));
+            .drain(..self.closed.len().saturating_sub(MAX_CLOSED_SESSIONS));
         self.by_id.retain(|id, _| !is_chosen(*id));
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::one_time::{MOST_PENDING, OneTimePasswords, VALID_FOR};
+use super::one_time::{MAX_PENDING_PASSWORDS, OneTimePasswords, VALID_FOR};
 use super::*;
 use crate::tests::random;
 
@@ -73,7 +73,7 @@ async fn a_password_ends_after_fifteen_minutes_or_eight_newer_ones() {
     let random = random();
     let start = Instant::now();
     let passwords = OneTimePasswords::new(&random).unwrap();
-    let issued: Vec<_> = (0..=MOST_PENDING)
+    let issued: Vec<_> = (0..=MAX_PENDING_PASSWORDS)
         .map(|_| passwords.issue(&random, start).unwrap())
         .collect();
     let last_second = start + VALID_FOR - Duration::from_secs(1);

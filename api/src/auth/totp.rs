@@ -12,7 +12,7 @@ use super::one_time::{generate_password, normalised};
 use crate::ports::{NoRandomness, Random};
 
 const RECOVERY_CODES: usize = 10;
-const IN_LABEL: &AsciiSet = &NON_ALPHANUMERIC
+const ESCAPED_IN_LABEL: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'@')
     .remove(b'.')
     .remove(b'-')
@@ -35,7 +35,7 @@ pub(crate) fn read_seed(text: &str) -> Option<Seed> {
 pub(crate) fn uri(seed: &Seed, email: &str) -> String {
     format!(
         "otpauth://totp/Palisade:{}?secret={}&issuer=Palisade",
-        utf8_percent_encode(email, IN_LABEL),
+        utf8_percent_encode(email, ESCAPED_IN_LABEL),
         seed_text(seed)
     )
 }

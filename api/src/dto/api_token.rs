@@ -12,7 +12,7 @@ use super::shown;
 use crate::error::ApiError;
 
 /// The longest lifetime of a token that expires: a hundred years.
-const MOST_SECONDS: u64 = 36_525 * 86_400;
+const MAX_LIFETIME_SECONDS: u64 = 36_525 * 86_400;
 
 pub(crate) fn restrictions(
     posted: &PostApiToken,
@@ -20,10 +20,10 @@ pub(crate) fn restrictions(
 ) -> Result<TokenRestrictions, ApiError> {
     if let Some(seconds) = posted
         .seconds
-        .filter(|seconds| !(1..=MOST_SECONDS).contains(seconds))
+        .filter(|seconds| !(1..=MAX_LIFETIME_SECONDS).contains(seconds))
     {
         let advice =
-            format!("{seconds} is not between 1 and {MOST_SECONDS}; leave it out for no end");
+            format!("{seconds} is not between 1 and {MAX_LIFETIME_SECONDS}; leave it out for no end");
         return Err(ApiError::invalid_field("seconds", advice));
     }
     Ok(TokenRestrictions {

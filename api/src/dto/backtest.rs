@@ -12,7 +12,7 @@ use super::block::address_text;
 type SourceDifference = (Option<bool>, Difference);
 
 /// The maximum number of listed sources, with customers first. The counts include all sources.
-const MOST_NAMED: usize = 200;
+const MAX_LISTED_SOURCES: usize = 200;
 
 /// Compares two sets of penalties. `is_registered` tells whether a source registered recently.
 pub(crate) fn backtested(
@@ -60,7 +60,7 @@ pub(crate) fn backtested(
                 .filter(|(registered, _)| *registered == Some(true))
                 .count()
         }),
-        items: sources.iter().take(MOST_NAMED).map(source).collect(),
+        items: sources.iter().take(MAX_LISTED_SOURCES).map(source).collect(),
     }
 }
 

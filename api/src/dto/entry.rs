@@ -15,7 +15,7 @@ use super::shown;
 
 /// The most fields and subjects shown of one event. A report of failed authentications may have
 /// thousands.
-const MOST_FIELDS: usize = 256;
+const MAX_EVENT_FIELDS: usize = 256;
 
 /// Converts a log entry, using the hosts' current names.
 pub fn entry(index: LogIndex, envelope: &Envelope, views: &ReadModels) -> Entry {
@@ -113,11 +113,11 @@ fn event(
         observed_at: (*observed_at).into(),
         sentence: views.hosts.describe(event),
         subjects: unique_subjects
-            .take(MOST_FIELDS)
+            .take(MAX_EVENT_FIELDS)
             .map(|event_subject| subject(event_subject, views))
             .collect(),
         fields: fields
-            .take(MOST_FIELDS)
+            .take(MAX_EVENT_FIELDS)
             .map(|Field { name, value }| EntryField {
                 name: name.to_owned(),
                 value: field_value(value),

@@ -72,7 +72,7 @@ pub(crate) fn put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiE
 }
 
 /// The maximum number of skipped lines that are listed: enough to see what is wrong with a file.
-const MOST_NAMED: usize = 100;
+const MAX_LISTED_LINES: usize = 100;
 
 /// Counts a line that is left out, and lists it if it is one of the first.
 pub(crate) fn leave_out(
@@ -91,7 +91,7 @@ pub(crate) fn leave_out(
         LeftOutKind::Doubtful => &mut answer.doubtful,
     };
     *count += 1;
-    if answer.left_out.len() < MOST_NAMED {
+    if answer.left_out.len() < MAX_LISTED_LINES {
         answer.left_out.push(LeftOut {
             line,
             kind,

@@ -31,7 +31,7 @@ pub(crate) mod user;
 use log_format::event::Text;
 
 /// The most characters shown of an untrusted text; an ellipsis stands for the rest.
-const LONGEST_SHOWN: usize = 200;
+const MAX_SHOWN_CHARS: usize = 200;
 
 /// Untrusted text as one short, printable line.
 pub(crate) fn shown(text: &Text) -> String {
@@ -39,7 +39,7 @@ pub(crate) fn shown(text: &Text) -> String {
 }
 
 fn truncate(text: &str) -> String {
-    match text.char_indices().nth(LONGEST_SHOWN) {
+    match text.char_indices().nth(MAX_SHOWN_CHARS) {
         None => text.to_owned(),
         Some((end, _)) => [text.get(..end).unwrap_or_default(), "…"].concat(),
     }
@@ -52,11 +52,11 @@ mod tests {
     #[test]
     fn long_text_ends_in_an_ellipsis_at_a_character() {
         assert_eq!(
-            truncate(&"ž".repeat(LONGEST_SHOWN)).chars().count(),
-            LONGEST_SHOWN
+            truncate(&"ž".repeat(MAX_SHOWN_CHARS)).chars().count(),
+            MAX_SHOWN_CHARS
         );
-        let truncate = truncate(&"ž".repeat(LONGEST_SHOWN + 1));
-        assert_eq!(truncate.chars().count(), LONGEST_SHOWN + 1);
+        let truncate = truncate(&"ž".repeat(MAX_SHOWN_CHARS + 1));
+        assert_eq!(truncate.chars().count(), MAX_SHOWN_CHARS + 1);
         assert!(truncate.ends_with("ž…"));
     }
 
@@ -64,6 +64,6 @@ mod tests {
     fn hostile_text_is_made_visible_before_it_is_cut() {
         let text = Text::new(&[b"\x1b]0;".as_slice(), &[0; 252]].concat());
         assert!(shown(&text).starts_with("\\u001b]0;\\u0000"));
-        assert_eq!(shown(&text).chars().count(), LONGEST_SHOWN + 1);
+        assert_eq!(shown(&text).chars().count(), MAX_SHOWN_CHARS + 1);
     }
 }

@@ -8,9 +8,9 @@ use projections::read::{Page, SortOrder};
 
 use crate::error::ApiError;
 
-const USUAL_PER_PAGE: usize = 50;
+const DEFAULT_PER_PAGE: usize = 50;
 /// The maximum number of rows on a page, which keeps an answer below a quarter of a megabyte.
-pub(crate) const MOST_PER_PAGE: usize = 200;
+pub(crate) const MAX_PER_PAGE: usize = 200;
 /// Selects every row. For lists whose length is bounded anyway.
 pub(crate) const ALL: Page = Page {
     skip: 0,
@@ -19,7 +19,7 @@ pub(crate) const ALL: Page = Page {
 
 /// Parses the paging parameters. Pages count from 1.
 pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
-    parse_up_to(MOST_PER_PAGE, page, per)
+    parse_up_to(MAX_PER_PAGE, page, per)
 }
 
 /// Like [`parse`], for a list whose pages may have up to `max_per_page` rows.
@@ -29,7 +29,7 @@ pub(crate) fn parse_up_to(
     per: Option<usize>,
 ) -> Result<Page, ApiError> {
     let page = page.unwrap_or(1);
-    let per = per.unwrap_or(USUAL_PER_PAGE);
+    let per = per.unwrap_or(DEFAULT_PER_PAGE);
     if page == 0 {
         return Err(ApiError::invalid_parameter("page", "pages count from 1"));
     }

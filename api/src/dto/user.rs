@@ -3,7 +3,7 @@
 use api_types::access::{self, Me, PostUser, SecondFactor};
 use log_format::event::{Privilege, Profile, UserStatus};
 use log_format::time::Timestamp;
-use projections::decide::{Accounts, OF_OWN_SYSTEMS, Rights, User, plain_email, plain_name};
+use projections::decide::{Accounts, OWN_SYSTEM_PRIVILEGES, Rights, User, plain_email, plain_name};
 
 use crate::error::ApiError;
 
@@ -91,7 +91,7 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
 
 pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestamp) -> Me {
     let account = rights.user.and_then(|id| accounts.user(id));
-    let customer_privileges = OF_OWN_SYSTEMS
+    let customer_privileges = OWN_SYSTEM_PRIVILEGES
         .into_iter()
         .filter(|privilege| rights.require_in_own(*privilege).is_ok());
     Me {

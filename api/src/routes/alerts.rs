@@ -104,10 +104,10 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     } = call.query()?;
     let page = page::parse_up_to(MAX_ALERTS_PER_PAGE, page, per)?;
     let rights = call.rights()?;
-    if server.split(',').nth(page::MOST_PER_PAGE).is_some() {
+    if server.split(',').nth(page::MAX_PER_PAGE).is_some() {
         return Err(ApiError::invalid_parameter(
             "vps",
-            format!("name at most {} servers", page::MOST_PER_PAGE),
+            format!("name at most {} servers", page::MAX_PER_PAGE),
         ));
     }
     (!kind.is_empty())

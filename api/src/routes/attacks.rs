@@ -15,7 +15,7 @@ use crate::dto::page;
 use crate::error::ApiError;
 
 /// The number of attacks in one chunk of an export, which is about a quarter of a megabyte.
-const ROWS_AT_ONCE: usize = 512;
+const ROWS_PER_CHUNK: usize = 512;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/attacks", |call| Box::pin(list(call)))
@@ -122,7 +122,7 @@ fn chunks(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterato
         } else if attacks.peek().is_none() {
             return None;
         }
-        for _ in 0..ROWS_AT_ONCE {
+        for _ in 0..ROWS_PER_CHUNK {
             let Some(attack) = attacks.next() else { break };
             match format {
                 Format::Csv => write_csv(&attack, &mut text),

@@ -45,7 +45,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let ListQuery { per } = call.query()?;
     let query = Query {
         order: SortOrder::Descending,
-        most: page::parse(None, per)?.take,
+        max_records: page::parse(None, per)?.take,
         ..query
     };
     let found = call.app.ports.audit.records(query).await;

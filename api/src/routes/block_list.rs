@@ -40,7 +40,7 @@ const SORTS: [(&str, DenylistSort); 4] = [
 const SANCTIONS: [Sanction; 3] = [Sanction::SoftBlock, Sanction::Block, Sanction::Permanent];
 
 /// How long cached counts stay valid. A new log entry or a new country database changes them.
-const COUNTED_FOR: Duration = Duration::from_secs(60);
+const COUNT_CACHE_LIFETIME: Duration = Duration::from_secs(60);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -226,7 +226,7 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let count = move |context: &ReadContext| count(context, as_of);
     let cache_key = as_of.to_string();
     let counts = context
-        .search_for(COUNTED_FOR, |app| &app.searches.countries, cache_key, count)
+        .search_for(COUNT_CACHE_LIFETIME, |app| &app.searches.countries, cache_key, count)
         .await?;
     let now = context.now();
     let rows = counts.to_vec();

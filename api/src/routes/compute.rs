@@ -76,7 +76,7 @@ use crate::write::IdempotentWrite;
 /// The minimum length of an id prefix that identifies a task, a run or a recovery point.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
 /// The most characters in the name of a server, a network or a site.
-const LONGEST_NAME: usize = 31;
+const MAX_NAME_LENGTH: usize = 31;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -203,7 +203,7 @@ fn named_or_local_host(app: &App, name_or_id: Option<&str>) -> Result<HostId, Ap
 /// Whether the rules accept a text as the name of a server, a network or a site.
 fn is_name(text: &str) -> bool {
     let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
-    (1..=LONGEST_NAME).contains(&text.len())
+    (1..=MAX_NAME_LENGTH).contains(&text.len())
         && !text.starts_with('-')
         && text.bytes().all(is_allowed)
 }

@@ -24,7 +24,7 @@ use crate::error::{ApiError, Code};
 use crate::request::Request;
 
 /// The maximum stored length, in bytes, of the name of the client that uses a token.
-const LONGEST_CLIENT: usize = 32;
+const MAX_CLIENT_NAME_BYTES: usize = 32;
 
 #[expect(
     clippy::disallowed_methods,
@@ -189,7 +189,7 @@ fn begin_note(
             .iter()
             .copied()
             .take_while(|byte| !b"/ ".contains(byte));
-        let client = Text::new(&product_name.take(LONGEST_CLIENT).collect::<Vec<u8>>());
+        let client = Text::new(&product_name.take(MAX_CLIENT_NAME_BYTES).collect::<Vec<u8>>());
         app.audit_queue().note_use(TokenUse {
             token,
             at,

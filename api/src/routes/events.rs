@@ -43,10 +43,10 @@ use crate::ports::{ClusterView, EntryQuery, IndexOrTime, Tail};
 use crate::visibility::Viewer;
 
 /// Entries read from the log at once: few, so that a stream holds the host's locks only briefly.
-const ENTRIES_AT_ONCE: usize = 64;
+const ENTRIES_PER_READ: usize = 64;
 /// The number of entries read from the disk at once. It is larger, since each search has to unpack
 /// a chapter of the log.
-const STORED_AT_ONCE: usize = 2_048;
+const STORED_ENTRIES_PER_READ: usize = 2_048;
 const LAST_EVENT_ID: &str = "last-event-id";
 
 pub(super) const ROUTES: &[Route] =
@@ -240,7 +240,7 @@ impl EventStream {
     /// Sends everything after an index; returns where the log ended.
     async fn catch_up(&self, mut after: LogIndex) -> Result<LogIndex, Ended> {
         loop {
-            match self.app.ports.reads.events_after(after, ENTRIES_AT_ONCE) {
+            match self.app.ports.reads.events_after(after, ENTRIES_PER_READ) {
                 Tail::TooOld if self.has_only_entries() => after = self.send_stored(after).await?,
                 Tail::TooOld => after = self.resync().await?,
                 Tail::Entries { entries, upto } => {
@@ -349,7 +349,7 @@ impl EventStream {
             until: None,
             at: None,
             order,
-            most: STORED_AT_ONCE,
+            most: STORED_ENTRIES_PER_READ,
             filter,
         };
         let found = self

@@ -19,7 +19,7 @@ use crate::dto::compute::protocol_of_visit;
 use crate::error::{ApiError, Code};
 
 /// The maximum number of items that a refusal names. The rest are only counted.
-const MOST_NAMED: usize = 8;
+const MAX_LISTED_ITEMS: usize = 8;
 
 /// Refuses a change with this harm, unless it is confirmed.
 pub(super) fn check(harm: Option<String>, is_confirmed: bool) -> Result<(), ApiError> {
@@ -307,8 +307,8 @@ fn phones(pairs: &[KnownSourceState]) -> String {
 
 /// Joins the names into a list for a refusal; `None` if there are none.
 fn listed(names: &[String]) -> Option<String> {
-    let first = Vec::from_iter(names.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
-    match names.len().saturating_sub(MOST_NAMED) {
+    let first = Vec::from_iter(names.iter().take(MAX_LISTED_ITEMS).map(String::as_str)).join(", ");
+    match names.len().saturating_sub(MAX_LISTED_ITEMS) {
         0 => (!names.is_empty()).then_some(first),
         more => Some(format!("{first} and {more} more")),
     }

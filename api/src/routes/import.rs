@@ -36,7 +36,7 @@ use crate::request::Request;
 use crate::write::IdempotentWrite;
 
 /// Rows that are written at once, so that the read models are never locked for long.
-const ROWS_AT_ONCE: usize = 1_024;
+const ROWS_PER_CHUNK: usize = 1_024;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::post("/lists/{list}/import", |call| Box::pin(import(call))).may(Privilege::SipLists),
@@ -373,14 +373,14 @@ fn chunks(
             for row in views
                 .denylist
                 .listed_after(list, last, now)
-                .take(ROWS_AT_ONCE)
+                .take(ROWS_PER_CHUNK)
             {
                 list_file::write_line(format, &row, &mut text);
                 last = Some(row.network);
                 count += 1;
             }
         });
-        is_finished = count < ROWS_AT_ONCE;
+        is_finished = count < ROWS_PER_CHUNK;
         Some(text)
     })
 }

@@ -22,7 +22,7 @@ use crate::error::{ApiError, Code};
 use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 
 /// The longest secret of an account in bytes. Google's file with a key of 4,096 bits has 4,000.
-const LONGEST_PASSWORD: usize = 8_192;
+const MAX_PASSWORD_BYTES: usize = 8_192;
 /// The prefix and the suffix of the URL of a tenant's token endpoint at Microsoft.
 const MICROSOFT_TOKENS: (&str, &str) = ("https://login.microsoftonline.com/", "/oauth2/v2.0/token");
 const GOOGLE_TOKENS: &str = "https://oauth2.googleapis.com/token";
@@ -175,10 +175,10 @@ async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
     })?;
     let password = match password {
         Some(secret)
-            if !(1..=LONGEST_PASSWORD).contains(&secret.len()) || secret.contains('\0') =>
+            if !(1..=MAX_PASSWORD_BYTES).contains(&secret.len()) || secret.contains('\0') =>
         {
             let advice = format!(
-                "give 1 to {LONGEST_PASSWORD} bytes, or leave it out to keep the stored one"
+                "give 1 to {MAX_PASSWORD_BYTES} bytes, or leave it out to keep the stored one"
             );
             return Err(ApiError::invalid_field("password", advice));
         }

@@ -19,7 +19,7 @@ use crate::error::ApiError;
 use crate::ports::{Backtested as Judged, IndexOrTime};
 
 /// How far a preview looks back by default.
-const USUAL: Duration = Duration::from_secs(86_400);
+const DEFAULT_LOOKBACK: Duration = Duration::from_secs(86_400);
 
 pub(super) const ROUTES: &[Route] =
     &[
@@ -42,7 +42,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let since = since
         .map(|since| past::parse_at("since", &since))
         .transpose()?;
-    let since = since.unwrap_or(IndexOrTime::Time(now.before(USUAL)));
+    let since = since.unwrap_or(IndexOrTime::Time(now.before(DEFAULT_LOOKBACK)));
     let wanted = RequestedSettings::try_from(call.json::<PutFirewallSettings>().await?)?;
     let reads = &call.app.ports.reads;
     let (current, known_source) = {

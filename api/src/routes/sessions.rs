@@ -148,7 +148,7 @@ fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
             .cloned(),
     );
     open.retain(|sign_in| {
-        rights.rules_session_of(&views.accounts, views.sessions.user_of(sign_in.session))
+        rights.may_manage_session_of(&views.accounts, views.sessions.user_of(sign_in.session))
     });
     open.sort_by_key(|sign_in| Reverse(sign_in.at));
     Ok(open)

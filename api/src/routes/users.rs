@@ -24,9 +24,9 @@ use crate::dto::page;
 use crate::error::{ApiError, Code};
 
 /// How long the invitation link of a user without a password is valid.
-pub(super) const INVITATION: Duration = Duration::from_secs(24 * 3_600);
+pub(super) const INVITATION_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
 /// How long a link that resets a password is valid.
-const RESET: Duration = Duration::from_secs(15 * 60);
+const RESET_LINK_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/users", |call| Box::pin(list(call)))
@@ -138,7 +138,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         }
         None => {
             (created.link, secret) =
-                Some(credentials::generate_link(&call.app, INVITATION)?).unzip()
+                Some(credentials::generate_link(&call.app, INVITATION_LIFETIME)?).unzip()
         }
     }
     let index = write
@@ -182,9 +182,9 @@ async fn issue_link(call: Call) -> Result<Response, ApiError> {
     let (link, secret) = credentials::generate_link(
         &call.app,
         if user.password.is_some() {
-            RESET
+            RESET_LINK_LIFETIME
         } else {
-            INVITATION
+            INVITATION_LIFETIME
         },
     )?;
     let index = call

@@ -8,16 +8,16 @@ use crate::app::App;
 use crate::error::ApiError;
 
 /// The longest wait: enough to build a template.
-const LONGEST_SECONDS: u64 = 900;
+const MAX_WAIT_SECONDS: u64 = 900;
 
 pub(super) fn parse(text: &str) -> Result<Duration, ApiError> {
     let seconds = text
         .parse()
         .ok()
-        .filter(|seconds| *seconds <= LONGEST_SECONDS);
+        .filter(|seconds| *seconds <= MAX_WAIT_SECONDS);
     let advice = || {
         format!(
-            "{} is not a number of seconds up to {LONGEST_SECONDS}",
+            "{} is not a number of seconds up to {MAX_WAIT_SECONDS}",
             projections::decide::quoted(text)
         )
     };

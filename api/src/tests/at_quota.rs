@@ -59,7 +59,7 @@ const OTHER_RESOURCES: [&str; 31] = [
 ];
 
 /// The first parts of the paths at which no customer changes anything.
-const OF_PROVIDER: [&str; 15] = [
+const PROVIDER_RESOURCES: [&str; 15] = [
     "removed-partitions",
     "storage",
     "datasets",
@@ -78,7 +78,7 @@ const OF_PROVIDER: [&str; 15] = [
 ];
 
 /// The routes that enter a server, or read what came out of one.
-const ENTERING: [&str; 11] = [
+const ENTERING_ROUTES: [&str; 11] = [
     "GET /vps/{vps}/exec",
     "GET /vps/{vps}/screen",
     "GET /vps/{vps}/logs",
@@ -136,7 +136,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "POST /partitions/{partition}/blocks/remove"
         | "POST /partitions/{partition}/lists/{list}"
         | "POST /partitions/{partition}/lists/{list}/remove" => (Free, empty_body),
-        entering if ENTERING.contains(&entering) => (Stream, empty_body),
+        entering if ENTERING_ROUTES.contains(&entering) => (Stream, empty_body),
         // A customer sees no site here. A site's restore test follows the same rule as a local one.
         "POST /sites/{site}/drill"
         | "POST /vps/{vps}/move"
@@ -159,7 +159,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "DELETE /partitions/{partition}"
         | "POST /partitions/{partition}/suspend"
         | "POST /partitions/{partition}/resume" => (ProviderOnly, empty_body),
-        _ if OF_PROVIDER.contains(&resource) => (ProviderOnly, empty_body),
+        _ if PROVIDER_RESOURCES.contains(&resource) => (ProviderOnly, empty_body),
         other => panic!("say what `{other}` does for a customer at his quota"),
     })
 }

@@ -151,13 +151,13 @@ fn readable(customer: &str, server: &str, address: &str) -> Vec<String> {
 }
 
 /// A response without the members that change with the log and the clock.
-fn steady(mut value: Value) -> Value {
+fn without_volatile_members(mut value: Value) -> Value {
     if let Some(members) = value.as_object_mut() {
         members.retain(|name, _| {
             !["log_index", "as_of", "now", "instance", "request_id"].contains(&name.as_str())
         });
         for member in members.values_mut() {
-            *member = steady(member.take());
+            *member = without_volatile_members(member.take());
         }
     }
     value
@@ -169,7 +169,7 @@ async fn all_answers(customer: &Client) -> BTreeMap<String, Value> {
         let body = customer.get(&path).await.body;
         answers.insert(
             path,
-            serde_json::from_str(&body).map_or(Value::String(body), steady),
+            serde_json::from_str(&body).map_or(Value::String(body), without_volatile_members),
         );
     }
     answers

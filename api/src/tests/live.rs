@@ -70,14 +70,14 @@ impl Reader {
     }
 }
 
-const FACTS: &str = "?topics=attack,block,release,denied,allowed,settings";
+const EVENT_TOPICS_QUERY: &str = "?topics=attack,block,release,denied,allowed,settings";
 
 #[tokio::test]
 async fn events_arrive_as_they_are_applied() {
     let host = Host::start();
     let client = host.signed_in().await;
     let before = host.world.applied();
-    let mut reader = Reader::open(&client, FACTS).await;
+    let mut reader = Reader::open(&client, EVENT_TOPICS_QUERY).await;
     let hello = reader.expect("hello").await;
     assert_eq!(hello.id, None);
     assert_eq!(
@@ -200,7 +200,7 @@ async fn a_client_that_resumes_gets_every_message_once() {
 }
 
 async fn read_from(host: &Host, id: &str, count: usize) -> Vec<Message> {
-    let mut reader = Reader::open(&host.local().with("last-event-id", id), FACTS).await;
+    let mut reader = Reader::open(&host.local().with("last-event-id", id), EVENT_TOPICS_QUERY).await;
     reader.expect("hello").await;
     let mut messages = Vec::new();
     while messages.len() < count {
@@ -235,7 +235,7 @@ async fn an_unknown_id_leads_to_a_resync() {
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     host.world.forget_log();
     for id in [seen.to_string(), "999999".to_owned(), "abc".to_owned()] {
-        let mut reader = Reader::open(&host.local().with("last-event-id", &id), FACTS).await;
+        let mut reader = Reader::open(&host.local().with("last-event-id", &id), EVENT_TOPICS_QUERY).await;
         reader.expect("hello").await;
         let resync = reader.expect("resync").await;
         let applied = host.world.applied().get();
@@ -298,7 +298,7 @@ async fn signing_out_closes_the_sessions_streams() {
     };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
     let client = host.signed_in().await;
-    let mut reader = Reader::open(&client, FACTS).await;
+    let mut reader = Reader::open(&client, EVENT_TOPICS_QUERY).await;
     client.delete("/api/v1/session").await;
     while reader.next().await.is_some() {}
 }
@@ -313,20 +313,20 @@ async fn streams_are_limited_for_each_session_and_host() {
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
     let one = host.signed_in().await;
     let other = host.signed_in().await;
-    let _first = Reader::open(&one, FACTS).await;
-    let second = Reader::open(&one, FACTS).await;
+    let _first = Reader::open(&one, EVENT_TOPICS_QUERY).await;
+    let second = Reader::open(&one, EVENT_TOPICS_QUERY).await;
     let answer = one.get("/api/v1/events").await;
     assert_eq!(
         (answer.status, answer.code().as_str()),
         (StatusCode::TOO_MANY_REQUESTS, "too_many_streams")
     );
-    let _third = Reader::open(&other, FACTS).await;
+    let _third = Reader::open(&other, EVENT_TOPICS_QUERY).await;
     assert_eq!(
         other.get("/api/v1/events").await.code(),
         "too_many_streams",
         "the host has three"
     );
-    let _of_command_line = Reader::open(&host.local(), FACTS).await;
+    let _of_command_line = Reader::open(&host.local(), EVENT_TOPICS_QUERY).await;
     drop(second);
     // A slot is free as soon as the server has noticed that its reader is gone.
     while one.open(Method::GET, "/api/v1/events", "").await.status() != StatusCode::OK {

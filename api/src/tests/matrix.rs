@@ -42,7 +42,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         _ if route.path.contains("/tokens") => ("AP", has_object),
         "users" => (by_method("APU", "AP"), has_object),
         "roles" => (by_method(ALL, "AP"), false),
-        "partitions" if is_of_protection(route) => (by_method(VIEW, OPERATE), false),
+        "partitions" if is_customer_protection_route(route) => (by_method(VIEW, OPERATE), false),
         "attacks" | "stats" | "usage" => (by_method(VIEW, "A"), !is_read),
         "partitions" if is_read && has_object => (VIEW, false),
         "partitions" => (by_method(ALL, "A"), !is_read),
@@ -86,7 +86,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
     }
 }
 
-fn is_of_protection(route: &Route) -> bool {
+fn is_customer_protection_route(route: &Route) -> bool {
     let part = route
         .path
         .strip_prefix("/partitions/{partition}/")
@@ -212,7 +212,7 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
                 .contains(&path))
             || path.starts_with("/certificates/")
             || path.starts_with("/removed-partitions/")
-            || is_of_protection(route)
+            || is_customer_protection_route(route)
             || server_path_parts.iter().any(|name| path.contains(name))
             || (path.contains("{site}") && route.method != Method::PUT)
             || (route.method == Method::DELETE && deletable_paths.contains(&path))

@@ -51,7 +51,7 @@ async fn shown(client: &Client, path: &str, at: &str) -> Value {
 
 fn forget(value: &mut Value) {
     /// The only members of a host that come from the log.
-    const OF_HOST: [&str; 3] = ["id", "name", "status"];
+    const LOGGED_HOST_MEMBERS: [&str; 3] = ["id", "name", "status"];
     match value {
         Value::Object(members) => {
             let is_host = members.contains_key("firewall");
@@ -59,7 +59,7 @@ fn forget(value: &mut Value) {
             let is_soft = |name: &str| match name {
                 "enforced_on" | "provisional" => true,
                 "country" => is_explanation,
-                _ => is_host && !OF_HOST.contains(&name),
+                _ => is_host && !LOGGED_HOST_MEMBERS.contains(&name),
             };
             members.retain(|name, _| !is_soft(name));
             for value in members.values_mut() {

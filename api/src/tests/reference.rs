@@ -20,7 +20,7 @@ const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference");
 /// The generated part of a page follows the comment that ends with this.
 const MARK: &str = "make reference -->\n";
 /// Most reads take these parameters, so the page explains them once.
-const OF_READS: [&str; 3] = ["MinIndex", "Consistency", "At"];
+const COMMON_READ_PARAMETERS: [&str; 3] = ["MinIndex", "Consistency", "At"];
 
 #[test]
 fn the_page_lists_every_route() {
@@ -87,7 +87,7 @@ fn routes(document: &Value) -> String {
     let row = |(method, path, operation): &(String, String, &Value)| {
         let parameters = operation["parameters"].as_array().into_iter().flatten();
         let parameters = parameters.filter_map(|parameter| match parameter["$ref"].as_str() {
-            Some(target) if OF_READS.contains(&target.rsplit('/').next()?) => None,
+            Some(target) if COMMON_READ_PARAMETERS.contains(&target.rsplit('/').next()?) => None,
             Some(target) => document.pointer(&target[1..]),
             None => Some(parameter),
         });

@@ -218,7 +218,7 @@ impl Planner<'_> {
             return self.hand_over();
         }
         if !self.can_do_without(first) {
-            return Some(self.make_room_without(first));
+            return Some(self.step_to_free_vote_of(first));
         }
         Some(Step::Change(match self.desired.contains_key(&first) {
             true => Change::Demote(first),
@@ -246,7 +246,7 @@ impl Planner<'_> {
 
     /// The step to take if `host` must lose its vote but the majority needs it: give a vote to
     /// another host, or take one from a silent host.
-    fn make_room_without(&self, host: HostId) -> Step {
+    fn step_to_free_vote_of(&self, host: HostId) -> Step {
         let PlannerInput {
             members, active, ..
         } = self.input;

@@ -549,13 +549,13 @@ impl Core {
 /// Finds the membership changes in the log after the index `committed`.
 fn changes_past(log: &Log, committed: LogIndex) -> Result<Changes, CoreError> {
     /// Maximum number of bytes in one read.
-    const AT_ONCE: usize = 1 << 20;
+    const MAX_READ_BYTES: usize = 1 << 20;
     let mut changes = Changes::default();
     let mut from = committed.next();
     let until = LogIndex::new(log.last()).next();
     while from < until {
         let entries = log
-            .read(from.get(), until.get(), AT_ONCE)
+            .read(from.get(), until.get(), MAX_READ_BYTES)
             .map_err(|source| CoreError::Read {
                 from,
                 until,

@@ -20,7 +20,7 @@ pub(super) fn split_all(messages: Vec<Message>) -> Vec<(HostId, Box<Message>)> {
 fn split(mut message: Message, parts: &mut Vec<(HostId, Box<Message>)>) {
     let to = HostId::new(message.to);
     if message.msg_type == MessageType::MsgAppend {
-        while let Some(at) = cut(&message) {
+        while let Some(at) = split_position(&message) {
             let mut head = message.take_entries().into_vec();
             let rest = head.split_off(at);
             let mut part = message.clone();
@@ -37,7 +37,7 @@ fn split(mut message: Message, parts: &mut Vec<(HostId, Box<Message>)>) {
 }
 
 /// Number of entries in the first part; `None` if all fit.
-fn cut(message: &Message) -> Option<usize> {
+fn split_position(message: &Message) -> Option<usize> {
     let mut bytes = 0_usize;
     message
         .entries

@@ -450,7 +450,7 @@ pub(super) fn check_join(
         exporter,
         &[&request.token_id, &request.public_key, &request.details],
     );
-    is_own_key(&request.public_key, &text, &request.key_signature).then(|| JoinRequest {
+    proves_key_ownership(&request.public_key, &text, &request.key_signature).then(|| JoinRequest {
         token,
         public_key: request.public_key,
         details: request.details,
@@ -463,10 +463,10 @@ pub(super) fn check_join(
 /// Returns the public key of a renewal request, if the sender has proved that it owns the key.
 pub(super) fn check_renewal(request: peer::Renew, exporter: &[u8; 32]) -> Option<Bytes> {
     let text = text(exporter, &[&request.public_key]);
-    is_own_key(&request.public_key, &text, &request.key_signature).then_some(request.public_key)
+    proves_key_ownership(&request.public_key, &text, &request.key_signature).then_some(request.public_key)
 }
 
-fn is_own_key(public_key: &[u8], text: &[u8], signature: &[u8]) -> bool {
+fn proves_key_ownership(public_key: &[u8], text: &[u8], signature: &[u8]) -> bool {
     UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public_key)
         .verify(text, signature)
         .is_ok()

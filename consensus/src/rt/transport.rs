@@ -334,7 +334,7 @@ impl Shared {
     }
 
     /// The members that should dial this host and are not connected.
-    fn missed_peers(&self) -> Vec<(HostId, SocketAddr)> {
+    fn missing_peers(&self) -> Vec<(HostId, SocketAddr)> {
         let links = self.lock_links();
         let peers = self.peers.borrow();
         let younger = peers.iter().filter(|(peer, _)| self.identity.host < **peer);
@@ -496,7 +496,7 @@ async fn supervise(
     let mut peers = shared.peers.clone();
     let mut tasks = JoinSet::new();
     let mut dialled = BTreeSet::new();
-    tasks.spawn(dial::keep_asking(Arc::clone(&shared)));
+    tasks.spawn(dial::keep_checking_membership(Arc::clone(&shared)));
     let socket = shared
         .datagrams
         .as_ref()

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::path::Path;
 
-use super::part::{Part, class_place};
+use super::part::{Part, class_index};
 use super::sidecar::Sidecar;
 use super::split::Split;
 use super::stream::{FrameWriter, disk_error};
@@ -142,7 +142,7 @@ impl<'a, F: DiskFile> Writer<'a, F> {
         let events = Split::events(record).unwrap_or_default();
         for (event, payload) in events.iter().zip(payloads) {
             let (Some(payload), Some(class)) =
-                (payload, self.classes.get_mut(class_place(event.class)))
+                (payload, self.classes.get_mut(class_index(event.class)))
             else {
                 continue;
             };

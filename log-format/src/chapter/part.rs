@@ -24,7 +24,7 @@ impl Part {
     pub const fn place(self) -> usize {
         match self {
             Self::Entries => 0,
-            Self::Class(class) => class_place(class) + 1,
+            Self::Class(class) => class_index(class) + 1,
         }
     }
 
@@ -45,7 +45,7 @@ impl Part {
 }
 
 /// A class's position among the classes.
-pub(super) const fn class_place(class: Class) -> usize {
+pub(super) const fn class_index(class: Class) -> usize {
     match class {
         Class::Audit => 0,
         Class::Control => 1,

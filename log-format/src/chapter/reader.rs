@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::part::{Part, class_place};
+use super::part::{Part, class_index};
 use super::sidecar::Sidecar;
 use super::split::Split;
 use super::stream::{Frame, FrameReader, sum};
@@ -85,7 +85,7 @@ impl<D: Disk> ChapterReader<D> {
     /// Whether the payloads of a class are gone.
     pub(super) fn is_erased(&self, class: Class) -> bool {
         self.classes
-            .get(class_place(class))
+            .get(class_index(class))
             .is_some_and(Option::is_none)
     }
 
@@ -111,7 +111,7 @@ impl<D: Disk> ChapterReader<D> {
         for event in &events {
             let class = self
                 .classes
-                .get_mut(class_place(event.class))
+                .get_mut(class_index(event.class))
                 .and_then(Option::as_mut);
             payloads.push(match class {
                 Some(class) => match class.next()? {

@@ -21,7 +21,7 @@ const SALT: usize = 16;
 /// Offset of the acceptance time in an envelope.
 const ACCEPTED_AT: usize = 38;
 /// Offset of the event count in an envelope.
-const COUNT_AT: usize = 46;
+const COUNT_OFFSET: usize = 46;
 
 const ENTRY: u8 = 1;
 const CONF_CHANGE: u8 = 2;
@@ -195,7 +195,7 @@ impl Split {
     /// The acceptance time of a record's command; `None` if it has no command.
     pub(super) fn accepted_at(record: &[u8]) -> Option<Timestamp> {
         let envelope = envelope_of(record)?;
-        let bytes = envelope.get(ACCEPTED_AT..COUNT_AT)?.try_into().ok()?;
+        let bytes = envelope.get(ACCEPTED_AT..COUNT_OFFSET)?.try_into().ok()?;
         Some(Timestamp::from_nanos(u64::from_le_bytes(bytes)))
     }
 
@@ -208,7 +208,7 @@ impl Split {
         };
         let accepted_at = Self::accepted_at(record)?;
         let (header, events) = envelope.split_at_checked(HEADER_LENGTH)?;
-        let count = u16::from_le_bytes(header.get(COUNT_AT..)?.try_into().ok()?);
+        let count = u16::from_le_bytes(header.get(COUNT_OFFSET..)?.try_into().ok()?);
         if events.len() != usize::from(count) * EVENT_HEADER {
             return None;
         }

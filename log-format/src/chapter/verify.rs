@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::part::{Part, class_place};
+use super::part::{Part, class_index};
 use super::reader::ChapterReader;
 use super::split::Split;
 use super::{ChapterError, directory_of, is_there};
@@ -70,7 +70,7 @@ pub(super) fn compare<D: Disk>(
         let parts = Split::events(record).unwrap_or_default();
         for (event, payload) in parts.iter().zip(payloads) {
             counts.events += 1;
-            match (payload, classes.get_mut(class_place(event.class))) {
+            match (payload, classes.get_mut(class_index(event.class))) {
                 (Some(payload), Some(tree)) => tree.push(event.leaf(payload)),
                 (None, Some(tree)) => {
                     if let Some(subtree) = split.subtree_at(event.ordinal) {

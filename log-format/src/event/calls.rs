@@ -21,7 +21,7 @@ impl CallRetention {
         summary_days: 30,
     };
     /// The default size of each host's call records. Like `USUAL`, it must never change.
-    pub const USUAL_BYTES: u64 = 2 << 30;
+    pub const DEFAULT_STORE_BYTES: u64 = 2 << 30;
     /// The longest retention that a cluster can choose.
     pub const LONGEST: Self = Self {
         message_days: 90,

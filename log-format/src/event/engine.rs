@@ -94,7 +94,7 @@ impl Virtualization {
     }
 
     /// The newest named CPU model that the processor supports, if it does not support `model`.
-    pub fn below(&self, model: CpuModel) -> Option<CpuModel> {
+    pub fn newest_model_below(&self, model: CpuModel) -> Option<CpuModel> {
         if let Self::ActiveUpTo(newest) = self {
             (*newest < model).then_some(*newest)
         } else {

@@ -156,7 +156,7 @@ impl InboundPorts {
     }
 
     /// Whether a port is open to the server's phones.
-    pub fn names_phones(&self) -> bool {
+    pub fn has_rule_for_phones(&self) -> bool {
         self.rules
             .iter()
             .any(|rule| rule.from.contains(&OpenTo::Phones))

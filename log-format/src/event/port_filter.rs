@@ -152,11 +152,11 @@ impl Filtered {
 
     /// Whether a server's filter drops this kind even in the mode `Observe`.
     pub const fn is_always_dropped(self) -> bool {
-        matches!(self, Self::PeerPort(_)) || self.is_of_guard()
+        matches!(self, Self::PeerPort(_)) || self.is_caught_by_host_rules()
     }
 
     /// Whether the host's rules have caught the packet, and not the filter of the server's port.
-    pub const fn is_of_guard(self) -> bool {
+    pub const fn is_caught_by_host_rules(self) -> bool {
         matches!(self, Self::Host(..) | Self::PrivateNetwork(..))
     }
 

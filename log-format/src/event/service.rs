@@ -35,7 +35,7 @@ impl HealthCheckSetting {
 
     /// The check as a user types it. A command line may hold a password, so this text is only for
     /// users who may enter the server.
-    pub fn with_line(&self) -> String {
+    pub fn to_unmasked_string(&self) -> String {
         if let Self::Command(line) = self {
             format!("command:{line}")
         } else {
@@ -56,7 +56,7 @@ impl HealthCheckSetting {
     }
 }
 
-/// Leaves a command's line out: see [`HealthCheckSetting::with_line`].
+/// Leaves a command's line out: see [`HealthCheckSetting::to_unmasked_string`].
 impl Display for HealthCheckSetting {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
@@ -251,7 +251,7 @@ mod tests {
         ];
         for (input, expected) in valid_cases {
             assert_eq!(
-                input.parse::<HealthCheckSetting>().unwrap().with_line(),
+                input.parse::<HealthCheckSetting>().unwrap().to_unmasked_string(),
                 expected
             );
         }

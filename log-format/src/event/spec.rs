@@ -125,7 +125,7 @@ impl ServerSpec {
     }
 
     /// The addresses that are in `self` but not in `other`.
-    pub fn addresses_beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = IpAddr> {
+    pub fn addresses_not_in<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = IpAddr> {
         self.addresses()
             .map(|address| address.address)
             .filter(|address| !other.has_address(*address))

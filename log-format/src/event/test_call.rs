@@ -9,7 +9,7 @@ use super::{Fields, Sealed, Subject};
 use crate::ids::TaskId;
 
 /// The maximum length in characters of an account, of its domain, and of an echo number.
-const MAX_WORD: usize = 64;
+const MAX_WORD_LENGTH: usize = 64;
 
 /// The account with which a server's test calls are made.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +48,7 @@ impl TestAccount {
 
 fn is_word(text: &str, extra_characters: &[u8]) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || extra_characters.contains(&byte);
-    (1..=MAX_WORD).contains(&text.len()) && text.bytes().all(is_allowed)
+    (1..=MAX_WORD_LENGTH).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 
 /// A user has chosen the account for a server's test calls.

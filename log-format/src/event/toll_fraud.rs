@@ -56,13 +56,13 @@ impl Display for Toll {
 impl Toll {
     /// The first few of these destinations, as part of a sentence.
     pub fn describe(destinations: &[Self]) -> String {
-        const NAMED: usize = 4;
+        const MAX_LISTED: usize = 4;
         let names =
-            Vec::from_iter(destinations.iter().take(NAMED).map(ToString::to_string)).join(", ");
-        if destinations.len() <= NAMED {
+            Vec::from_iter(destinations.iter().take(MAX_LISTED).map(ToString::to_string)).join(", ");
+        if destinations.len() <= MAX_LISTED {
             names
         } else {
-            format!("{names} and {} more", destinations.len() - NAMED)
+            format!("{names} and {} more", destinations.len() - MAX_LISTED)
         }
     }
 }
@@ -78,7 +78,7 @@ impl TrunkPrefixes {
     pub const MAX_LENGTH: usize = 16;
 
     /// Whether each prefix can be dialled, and there are not too many.
-    pub fn are_sound(prefixes: &[String]) -> bool {
+    pub fn are_valid(prefixes: &[String]) -> bool {
         let can_be_dialled = |byte: u8| byte.is_ascii_digit() || b"*#+".contains(&byte);
         let is_valid = |prefix: &String| {
             prefix.len() <= Self::MAX_LENGTH && prefix.bytes().all(can_be_dialled)
@@ -116,7 +116,7 @@ impl TollStop {
     pub fn is_sound(&self) -> bool {
         let mut lists = [&self.burst].into_iter().chain(&self.spared);
         lists.all(|list| list.len() <= Self::MAX && list.is_sorted())
-            && TrunkPrefixes::are_sound(&self.leads)
+            && TrunkPrefixes::are_valid(&self.leads)
     }
 }
 

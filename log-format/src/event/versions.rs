@@ -171,7 +171,7 @@ impl Event {
                 ComputeEvent::PacketsFiltered(filtered) => filtered
                     .packets
                     .iter()
-                    .any(|packet| packet.is_of_guard())
+                    .any(|packet| packet.is_caught_by_host_rules())
                     .then_some(Level::new(18)),
                 _ => None,
             },

@@ -13,7 +13,7 @@ use crate::wal::{self, LogPosition, WalIdentity, Walk, names};
 /// Maximum copies of cut data that are kept for one file; an administrator must move them away.
 const MAX_COPIES: u32 = 100;
 /// Bytes copied at once.
-const PIECE: u64 = 1 << 20;
+const CHUNK_BYTES: u64 = 1 << 20;
 
 /// The result of a cut.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -105,7 +105,7 @@ impl Lost {
 
     /// Counts a file's bytes from offset `from` on, and reads the intact headers there.
     fn count<F: DiskFile>(&mut self, file: &F, from: u64) -> Result<(), DiskError> {
-        let end = used_until(file, from)?;
+        let end = end_of_nonzero_blocks(file, from)?;
         self.bytes = self.bytes.saturating_add(end.saturating_sub(from));
         let mut sector = vec![0; SECTOR];
         let mut offset = from;
@@ -148,7 +148,7 @@ fn cut_tail<D: Disk>(
     walk: &Walk<D::File>,
 ) -> Result<Option<PathBuf>, RepairError> {
     let tail = &walk.tail;
-    let end = used_until(&*tail.file, tail.offset)?;
+    let end = end_of_nonzero_blocks(&*tail.file, tail.offset)?;
     if end <= tail.offset {
         return Ok(None);
     }
@@ -157,7 +157,7 @@ fn cut_tail<D: Disk>(
     let mut offset = tail.offset;
     while offset < end {
         let mut chunk =
-            vec![0; usize::try_from(end.saturating_sub(offset).min(PIECE)).unwrap_or(wal::BLOCK)];
+            vec![0; usize::try_from(end.saturating_sub(offset).min(CHUNK_BYTES)).unwrap_or(wal::BLOCK)];
         tail.file.read_at(offset, &mut chunk)?;
         file.write_at(offset.saturating_sub(tail.offset), &chunk)?;
         offset = offset.saturating_add(chunk.len() as u64);
@@ -170,7 +170,7 @@ fn cut_tail<D: Disk>(
 }
 
 /// The end of the last nonzero block.
-fn used_until<F: DiskFile>(file: &F, from: u64) -> Result<u64, DiskError> {
+fn end_of_nonzero_blocks<F: DiskFile>(file: &F, from: u64) -> Result<u64, DiskError> {
     let length = file.length()?;
     let mut offset = from;
     let mut end = from;

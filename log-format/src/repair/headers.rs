@@ -72,9 +72,9 @@ pub(super) fn file_header<D: Disk>(
         });
         is_own && has_nonce && walk.is_none_or(|walk| follows(walk, header))
     };
-    let front = block.get(..longest()).unwrap_or(block);
+    let front = block.get(..max_header_length()).unwrap_or(block);
     let claimed_length = FileHeader::claimed_length(front);
-    let derived_header = walk.and_then(|walk| derived(walk, block, first_batch, file_bytes));
+    let derived_header = walk.and_then(|walk| derive_header(walk, block, first_batch, file_bytes));
     let unchanged = FileHeader::read_front(front).ok();
     let one_byte_variants = one_byte_changed(front, claimed_length.max(12))
         .filter_map(|bytes| FileHeader::read_front(&bytes).ok());
@@ -96,13 +96,13 @@ fn follows<F>(walk: &Walk<F>, header: &FileHeader) -> bool {
 
 /// Derives the header that the file must have, and returns it if the stored checksum matches. The
 /// time, and without a batch the nonce, can only be read from the damaged block.
-fn derived<F>(
+fn derive_header<F>(
     walk: &Walk<F>,
     block: &[u8],
     first_batch: Option<BatchHeader>,
     file_bytes: u64,
 ) -> Option<FileHeader> {
-    let (nonce, created_at) = FileHeader::unproven(block, &walk.conf_state)?;
+    let (nonce, created_at) = FileHeader::unchecked_nonce_and_time(block, &walk.conf_state)?;
     let first_batch = first_batch.filter(|first_batch| first_batch.number == walk.tail.next);
     let header = FileHeader {
         identity: walk.identity,
@@ -121,7 +121,7 @@ fn derived<F>(
 }
 
 /// The length of the longest header in bytes.
-fn longest() -> usize {
+fn max_header_length() -> usize {
     let hosts = (0..ConfState::MAX_MEMBERS as u64).map(crate::ids::HostId::new);
     FileHeader::length(&ConfState::new(hosts, []))
 }

@@ -154,7 +154,7 @@ impl<D: Disk> Spool<D> {
                     detail,
                 });
                 match header {
-                    Some(header) => segment.last = last_of(&header),
+                    Some(header) => segment.last = last_mark_of(&header),
                     None => self.tail = TailKnowledge::Unknown,
                 }
             }
@@ -214,7 +214,7 @@ fn prepare<D: Disk>(
 }
 
 /// The last record of a damaged batch, from its header.
-fn last_of(header: &BatchHeader) -> Mark {
+fn last_mark_of(header: &BatchHeader) -> Mark {
     Mark {
         sequence: OriginSequence::new(header.last.get()),
         ordinal: header.hard_state.commit.get(),

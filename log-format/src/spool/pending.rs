@@ -64,7 +64,7 @@ impl<F: DiskFile> Pending<F> {
     fn next_file(&mut self) -> Result<(), DiskError> {
         let Some((file, header)) = self.files.pop_front() else {
             self.is_over = true;
-            self.miss(Mark {
+            self.record_gap_before(Mark {
                 sequence: self.until.sequence.next(),
                 ordinal: self.until.ordinal.saturating_add(1),
             });
@@ -96,7 +96,7 @@ impl<F: DiskFile> Pending<F> {
         if self.until.ordinal < ordinal {
             return; // Spooled since this began.
         }
-        self.miss(mark);
+        self.record_gap_before(mark);
         self.seen = Some(mark);
         if self.from <= record.sequence {
             self.items.push_back(SpoolItem::Record(record));
@@ -104,7 +104,7 @@ impl<F: DiskFile> Pending<F> {
     }
 
     /// Records the gap between the last record and this one.
-    fn miss(&mut self, next: Mark) {
+    fn record_gap_before(&mut self, next: Mark) {
         let Some(seen) = self.seen else {
             return;
         };

@@ -32,7 +32,7 @@ impl<D: Disk> Spool<D> {
                 });
             };
             if segment_index + 1 == self.segments.len() {
-                self.mark_end().map_err(|source| self.not_written(source))?;
+                self.mark_end().map_err(|source| self.handle_write_error(source))?;
             }
             dropped.extend(self.drop_observations(segment_index)?);
         }
@@ -47,7 +47,7 @@ impl<D: Disk> Spool<D> {
             return Ok(());
         }
         let header = self.next_header(BLOCK_BYTES);
-        let file = self.write_whole(&header, &[])?;
+        let file = self.write_atomically(&header, &[])?;
         self.push_file(Arc::new(file), header);
         Ok(())
     }
@@ -57,7 +57,7 @@ impl<D: Disk> Spool<D> {
         let Some(segment) = self.segments.get(segment_index) else {
             return Ok(Vec::new());
         };
-        let (actions, observations) = part(segment).map_err(|source| self.poison(source))?;
+        let (actions, observations) = split_by_priority(segment).map_err(|source| self.poison(source))?;
         #[cfg(bug = "spool_drops_actions")]
         let actions = if crate::planted::is_on("spool_drops_actions") {
             Vec::new()
@@ -70,13 +70,13 @@ impl<D: Disk> Spool<D> {
         };
         let rewritten = rewritten
             .transpose()
-            .map_err(|source| self.not_written(source))?;
+            .map_err(|source| self.handle_write_error(source))?;
         let old = self.segments.remove(segment_index);
         match (rewritten, old) {
             (Some(rewritten), _) => self.segments.insert(segment_index, rewritten),
             (None, Some(old)) => {
                 let recycle_result = self
-                    .give_up(old)
+                    .recycle_segment(old)
                     .and_then(|()| self.disk.sync_dir(&self.directory));
                 recycle_result.map_err(|source| self.poison(source))?;
             }
@@ -87,7 +87,7 @@ impl<D: Disk> Spool<D> {
 
     /// Converts a write error. On a full disk nothing has changed, and the spool continues; after
     /// any other error the disk's contents are unknown.
-    fn not_written(&mut self, source: DiskError) -> SpoolError {
+    fn handle_write_error(&mut self, source: DiskError) -> SpoolError {
         if source.is_full() {
             SpoolError::NoFile { source }
         } else {
@@ -119,7 +119,7 @@ impl<D: Disk> Spool<D> {
             file_bytes,
             ..old.header.clone()
         };
-        let file = self.write_whole(&header, &contents)?;
+        let file = self.write_atomically(&header, &contents)?;
         let mut segment = Segment::new(Arc::new(file), header);
         for numbered in records.iter() {
             segment.count(numbered);
@@ -128,7 +128,7 @@ impl<D: Disk> Spool<D> {
     }
 
     /// Writes a file under a temporary name, durably, and then renames it; removes it on an error.
-    fn write_whole(&self, header: &FileHeader, contents: &[u8]) -> Result<D::File, DiskError> {
+    fn write_atomically(&self, header: &FileHeader, contents: &[u8]) -> Result<D::File, DiskError> {
         let path = names::log_file(&self.directory, header.sequence);
         let temporary_path = self
             .directory
@@ -155,7 +155,7 @@ impl<D: Disk> Spool<D> {
 }
 
 /// Splits a file's records into actions and observations.
-fn part<F: DiskFile>(segment: &Segment<F>) -> Result<(Vec<Numbered>, Vec<Numbered>), DiskError> {
+fn split_by_priority<F: DiskFile>(segment: &Segment<F>) -> Result<(Vec<Numbered>, Vec<Numbered>), DiskError> {
     let mut actions = Vec::new();
     let mut observations = Vec::new();
     let mut scan = SegmentScan::new(Arc::clone(&segment.file), &segment.header)?;

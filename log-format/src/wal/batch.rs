@@ -73,7 +73,7 @@ impl BatchHeader {
     /// Whether these bytes begin like a header of a file with this nonce, except for at most one
     /// byte: a damaged header. Records cannot imitate it, because their authors do not know the
     /// nonce.
-    pub(crate) fn is_begun(bytes: &[u8], nonce: u64) -> bool {
+    pub(crate) fn looks_like_header(bytes: &[u8], nonce: u64) -> bool {
         let Some((magic, found)) = bytes
             .get(..BATCH_MAGIC.len())
             .zip(bytes.get(NONCE_AT..NONCE_AT + 8))

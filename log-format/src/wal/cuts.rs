@@ -20,7 +20,7 @@ pub(super) fn forget<D: Disk>(
         .filter(|name| names::is_cut_file(name))
     {
         let path = directory.join(name);
-        if last_named(&disk.open(&path, Access::Read)?)? <= upto {
+        if last_entry_in_headers(&disk.open(&path, Access::Read)?)? <= upto {
             disk.remove(&path)?;
             deleted += 1;
         }
@@ -32,7 +32,7 @@ pub(super) fn forget<D: Disk>(
 }
 
 /// The last entry named by an intact header. Unreadable ones are ignored.
-fn last_named<F: DiskFile>(file: &F) -> Result<LogIndex, DiskError> {
+fn last_entry_in_headers<F: DiskFile>(file: &F) -> Result<LogIndex, DiskError> {
     let length = file.length()?;
     let mut offset = 0_u64;
     let mut last = LogIndex::default();

@@ -11,7 +11,7 @@ use crate::time::Timestamp;
 /// First bytes of a file.
 pub(crate) const FILE_MAGIC: [u8; 8] = *b"ELOGWAL\0";
 /// Bytes of a header without the member list.
-const FIXED: usize = 110;
+const FIXED_BYTES: usize = 110;
 /// Offset of the header's length.
 const LENGTH_AT: usize = 10;
 /// Offset of the nonce.
@@ -70,7 +70,7 @@ impl FileHeader {
         let mut bytes = Vec::with_capacity(BLOCK);
         bytes.extend(magic);
         bytes.extend(FORMAT.to_le_bytes());
-        bytes.extend(short(FIXED + members_bytes));
+        bytes.extend(to_u16_bytes(FIXED_BYTES + members_bytes));
         bytes.extend(identity.cluster.get());
         bytes.extend(identity.host.get().to_le_bytes());
         bytes.extend(u64::from(identity.incarnation.get()).to_le_bytes());
@@ -79,7 +79,7 @@ impl FileHeader {
         bytes.extend(first_batch.get().to_le_bytes());
         bytes.extend(base.index.get().to_le_bytes());
         bytes.extend(base.term.get().to_le_bytes());
-        bytes.extend(short(members_bytes));
+        bytes.extend(to_u16_bytes(members_bytes));
         conf_state.append_to(&mut bytes);
         bytes.extend(previous_crc.to_le_bytes());
         bytes.extend(created_at.nanos().to_le_bytes());
@@ -97,7 +97,7 @@ impl FileHeader {
     /// Reads the first block of a file with this magic.
     pub(crate) fn read_as(block: &[u8], magic: [u8; 8]) -> Result<Self, HeaderError> {
         let header = Self::read_front_as(block, magic)?;
-        let used = FIXED + record::conf_state_bytes(&header.conf_state);
+        let used = FIXED_BYTES + record::conf_state_bytes(&header.conf_state);
         let rest = block.get(used..).unwrap_or_default();
         if all_zero(rest) {
             Ok(header)
@@ -140,7 +140,7 @@ impl FileHeader {
         let index = LogIndex::new(fields.u64()?);
         let term = Term::new(fields.u64()?);
         let members_bytes = usize::from(fields.u16()?);
-        if length != FIXED + members_bytes {
+        if length != FIXED_BYTES + members_bytes {
             return None;
         }
         let conf_state = ConfState::read(fields.slice(members_bytes)?)?;
@@ -161,7 +161,7 @@ impl FileHeader {
 impl FileHeader {
     /// Bytes of a header with these members, including the checksum in its last four.
     pub(crate) fn length(conf_state: &ConfState) -> usize {
-        FIXED + record::conf_state_bytes(conf_state)
+        FIXED_BYTES + record::conf_state_bytes(conf_state)
     }
 
     /// The length field of a header, which may be damaged.
@@ -173,7 +173,7 @@ impl FileHeader {
     }
 
     /// Nonce and time of a block with this many members, whose checksum may be wrong.
-    pub(crate) fn unproven(block: &[u8], conf_state: &ConfState) -> Option<(u64, Timestamp)> {
+    pub(crate) fn unchecked_nonce_and_time(block: &[u8], conf_state: &ConfState) -> Option<(u64, Timestamp)> {
         let mut fields = Fields::new(block.get(NONCE_AT..)?);
         let nonce = fields.u64()?;
         let created_at = Self::length(conf_state).checked_sub(CREATED_AT_BEFORE_END)?;
@@ -188,6 +188,6 @@ fn checked(block: &[u8], header_length: usize) -> Option<(&[u8], u32)> {
     Some((checked, Fields::new(rest).u32()?))
 }
 
-fn short(length: usize) -> [u8; 2] {
+fn to_u16_bytes(length: usize) -> [u8; 2] {
     u16::try_from(length).unwrap_or(u16::MAX).to_le_bytes()
 }

@@ -138,12 +138,12 @@ impl<F> Index<F> {
 
     /// Whether a batch that begins at this index was valid when it was written. The entries that it
     /// replaces may have been retired since.
-    pub(crate) fn took(&self, first: LogIndex) -> bool {
+    pub(crate) fn was_appendable(&self, first: LogIndex) -> bool {
         first <= self.last.next()
     }
 
     /// Whether a batch that begins at this index can be appended now.
-    pub(crate) fn takes(&self, first: LogIndex) -> bool {
+    pub(crate) fn is_appendable(&self, first: LogIndex) -> bool {
         self.base.index < first && first <= self.last.next()
     }
 

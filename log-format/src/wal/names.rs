@@ -52,7 +52,7 @@ pub(crate) fn ready_spare(directory: &Path, number: u64) -> PathBuf {
     directory.join(format!("{SPARE_PREFIX}{number:016x}{READY_SUFFIX}"))
 }
 
-pub(crate) fn spare_in_making(directory: &Path, number: u64) -> PathBuf {
+pub(crate) fn unfinished_spare(directory: &Path, number: u64) -> PathBuf {
     directory.join(format!("{SPARE_PREFIX}{number:016x}{MAKING_SUFFIX}"))
 }
 

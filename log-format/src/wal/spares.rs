@@ -18,9 +18,9 @@ use crate::disk::{Access, Disk, DiskError, DiskFile};
 use crate::reserve;
 
 /// Number of spare files: one is used while the next is being prepared.
-const POOL: usize = 2;
+const SPARE_COUNT: usize = 2;
 /// Bytes zeroed and synced in one step: a few milliseconds, so that a batch does not wait longer.
-const STEP: u64 = 1 << 20;
+const STEP_BYTES: u64 = 1 << 20;
 
 /// What to do when a file is needed and the disk is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,10 +133,10 @@ impl<D: Disk> Spares<D> {
     fn adopt(&mut self, found: Spare) -> Result<(), DiskError> {
         let (number, path) = match found {
             Spare::Ready(number) => (number, names::ready_spare(&self.directory, number)),
-            Spare::Making(number) => (number, names::spare_in_making(&self.directory, number)),
+            Spare::Making(number) => (number, names::unfinished_spare(&self.directory, number)),
         };
         self.next = self.next.max(number.saturating_add(1));
-        let is_ready = matches!(found, Spare::Ready(_)) && self.ready.len() < POOL;
+        let is_ready = matches!(found, Spare::Ready(_)) && self.ready.len() < SPARE_COUNT;
         if is_ready && let Some(bytes) = self.blank_bytes(&path)? {
             self.grow_to(bytes);
             self.ready.push_back((path, bytes));
@@ -167,7 +167,7 @@ impl<D: Disk> Spares<D> {
     /// Does one step. A full disk is an error: the reserve is not for files that are not needed
     /// yet.
     pub(crate) fn step(&mut self) -> Result<SpareProgress, DiskError> {
-        if self.ready.len() >= POOL {
+        if self.ready.len() >= SPARE_COUNT {
             return self.drop_retired();
         }
         let spare = match self.making.take() {
@@ -190,12 +190,12 @@ impl<D: Disk> Spares<D> {
     pub(crate) fn recycle(&mut self, path: &Path, file: Arc<D::File>) -> Result<(), DiskError> {
         let spare_count =
             self.ready.len() + usize::from(self.making.is_some()) + self.retired.len();
-        if spare_count >= POOL || file.length()? != self.file_bytes {
+        if spare_count >= SPARE_COUNT || file.length()? != self.file_bytes {
             return self.disk.remove(path);
         }
         let number = self.take_number();
         self.disk
-            .rename(path, &names::spare_in_making(&self.directory, number))?;
+            .rename(path, &names::unfinished_spare(&self.directory, number))?;
         self.retired.push_back(Retired {
             file,
             number,
@@ -222,7 +222,7 @@ impl<D: Disk> Spares<D> {
     fn drop_retired(&mut self) -> Result<SpareProgress, DiskError> {
         while let Some(Retired { number, .. }) = self.retired.pop_front() {
             self.disk
-                .remove(&names::spare_in_making(&self.directory, number))?;
+                .remove(&names::unfinished_spare(&self.directory, number))?;
         }
         Ok(SpareProgress::Ready)
     }
@@ -236,7 +236,7 @@ impl<D: Disk> Spares<D> {
         } = self.retired.pop_front()?;
         match Arc::try_unwrap(file) {
             Ok(file) => {
-                let path = names::spare_in_making(&self.directory, number);
+                let path = names::unfinished_spare(&self.directory, number);
                 Some(SpareInProgress {
                     file,
                     path,
@@ -267,7 +267,7 @@ impl<D: Disk> Spares<D> {
             return Ok(spare);
         }
         let number = self.take_number();
-        let path = names::spare_in_making(&self.directory, number);
+        let path = names::unfinished_spare(&self.directory, number);
         let file = self.disk.create(&path)?;
         Ok(SpareInProgress {
             file,
@@ -279,7 +279,7 @@ impl<D: Disk> Spares<D> {
     }
 
     fn advance(&mut self, mut spare: SpareInProgress<D::File>) -> Result<(), DiskError> {
-        let chunk_bytes = spare.bytes.saturating_sub(spare.zeroed).min(STEP);
+        let chunk_bytes = spare.bytes.saturating_sub(spare.zeroed).min(STEP_BYTES);
         spare
             .file
             .write_zeros_at(spare.zeroed, usize::try_from(chunk_bytes).unwrap_or(BLOCK))?;
@@ -332,4 +332,4 @@ impl<D: Disk> Spares<D> {
     }
 }
 
-const _: () = assert!(STEP.is_multiple_of(BLOCK_BYTES));
+const _: () = assert!(STEP_BYTES.is_multiple_of(BLOCK_BYTES));

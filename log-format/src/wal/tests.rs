@@ -15,7 +15,7 @@ use crate::time::Timestamp;
 
 const DATA: &str = "/data";
 /// Room for a header and seven blocks.
-const SMALL: u64 = 8 * BLOCK_BYTES;
+const SMALL_FILE_BYTES: u64 = 8 * BLOCK_BYTES;
 
 #[test]
 fn appended_entries_survive_a_power_cut() {
@@ -199,7 +199,7 @@ pub(super) fn setup(first_nonce: u64) -> WalSetup {
             host: HostId::new(1),
             incarnation: Incarnation::new(1),
         },
-        options: WalOptions { file_bytes: SMALL },
+        options: WalOptions { file_bytes: SMALL_FILE_BYTES },
         stamps: Box::new(move || {
             nonce += 1;
             FileStamp {

@@ -164,7 +164,7 @@ impl<F: DiskFile> Walk<F> {
                 found: Box::new(header.identity),
             });
         }
-        if header.first_batch != self.tail.next || self.due_was_begun() {
+        if header.first_batch != self.tail.next || self.has_damaged_next_batch() {
             self.refuse_successor(opened.path, &header);
             return Ok(());
         }
@@ -184,7 +184,7 @@ impl<F: DiskFile> Walk<F> {
 
     /// Whether the expected batch is in the tail file, damaged: then no other file can begin with
     /// it.
-    fn due_was_begun(&self) -> bool {
+    fn has_damaged_next_batch(&self) -> bool {
         match &self.ending {
             Ending::Clean => false,
             Ending::Torn(damage) | Ending::Suspect(damage) | Ending::Corrupt(damage) => {
@@ -197,7 +197,7 @@ impl<F: DiskFile> Walk<F> {
     fn refuse_successor(&mut self, path: PathBuf, header: &FileHeader) {
         let file = header.sequence;
         let batch = header.first_batch;
-        if self.tail.next < batch || self.due_was_begun() {
+        if self.tail.next < batch || self.has_damaged_next_batch() {
             let entries = match &self.ending {
                 Ending::Torn(damage) | Ending::Suspect(damage) | Ending::Corrupt(damage) => {
                     damage.entries
@@ -284,7 +284,7 @@ impl<F: DiskFile> Walk<F> {
         contents: Result<Contents<'_>, super::ContentError>,
     ) -> bool {
         let contents = match contents {
-            Ok(contents) if contents.entries.is_empty() || self.index.took(header.first) => {
+            Ok(contents) if contents.entries.is_empty() || self.index.was_appendable(header.first) => {
                 contents
             }
             Ok(_) => {

@@ -19,7 +19,7 @@ const ATTACK: Part = Part::Class(Class::Attack);
 #[test]
 fn a_chapter_returns_its_entries_byte_for_byte_and_its_seal_can_be_read() {
     let (disk, seal) = disk();
-    assert_eq!(told(&disk, &seal).unwrap(), entries(1));
+    assert_eq!(read_entries(&disk, &seal).unwrap(), entries(1));
     assert_eq!(
         chapter::seals(&disk, data()).unwrap(),
         std::slice::from_ref(&seal)
@@ -86,7 +86,7 @@ fn killed_at_every_change_of_the_disk_it_is_built_to_the_same_seal() {
             "after {changes} changes"
         );
         assert_eq!(
-            told(&disk, &expected).unwrap(),
+            read_entries(&disk, &expected).unwrap(),
             entries(1),
             "after {changes} changes"
         );
@@ -163,7 +163,7 @@ fn erased_payloads_are_in_no_file_and_the_chapter_is_still_sound() {
     let (disk, seal) = disk();
     let salted = [0x5a; 16];
     let holds = |disk: &MemoryDisk, needle: &[u8]| {
-        told(disk, &seal)
+        read_entries(disk, &seal)
             .unwrap()
             .iter()
             .any(|entry| entry.data.windows(needle.len()).any(|data| data == needle))
@@ -175,7 +175,7 @@ fn erased_payloads_are_in_no_file_and_the_chapter_is_still_sound() {
     assert!(disk.contents(&path(ATTACK)).is_none());
     let checked = chapter::verify(&disk, data(), &seal).unwrap();
     assert!(0 < checked.erased && checked.erased < checked.events);
-    for (read_back, written) in told(&disk, &seal).unwrap().iter().zip(entries(1)) {
+    for (read_back, written) in read_entries(&disk, &seal).unwrap().iter().zip(entries(1)) {
         let (Some(read_back), Some(written)) = (
             verify::decode(read_back).unwrap(),
             verify::decode(&written).unwrap(),
@@ -207,7 +207,7 @@ fn killed_at_every_change_of_the_disk_an_erasure_is_finished_by_the_next() {
         disk.fail_after_changes(changes);
         let erased = chapter::erase(&disk, data(), seal.chapter);
         disk.crash(changes);
-        let entries_after_crash = told(&disk, &seal).unwrap();
+        let entries_after_crash = read_entries(&disk, &seal).unwrap();
         assert_eq!(
             entries_after_crash.len(),
             entries(1).len(),
@@ -269,7 +269,7 @@ fn a_chapter_comes_from_a_peer_and_nothing_else_passes_for_it() {
     ));
     assert_eq!(chapter::seals(&new, data()).unwrap(), []);
     chapter::install(&new, data(), &seal, None).unwrap();
-    assert_eq!(told(&new, &seal).unwrap(), entries(1));
+    assert_eq!(read_entries(&new, &seal).unwrap(), entries(1));
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn a_chapter_erased_on_every_host_is_installed_without_its_attack_data() {
         stage(&new, &peer, part);
     }
     chapter::install(&new, data(), &seal, None).unwrap();
-    assert_eq!(told(&new, &seal).unwrap(), told(&peer, &seal).unwrap());
+    assert_eq!(read_entries(&new, &seal).unwrap(), read_entries(&peer, &seal).unwrap());
     chapter::verify(&new, data(), &seal).unwrap();
 }
 
@@ -294,7 +294,7 @@ fn path(part: Part) -> PathBuf {
     chapter::directory_of(data(), ChapterNumber::new(1)).join(part.file_name())
 }
 
-fn told(disk: &MemoryDisk, seal: &Seal) -> Result<Vec<LogEntry>, ChapterError> {
+fn read_entries(disk: &MemoryDisk, seal: &Seal) -> Result<Vec<LogEntry>, ChapterError> {
     ChapterReader::open(disk, data(), seal)?.collect()
 }
 

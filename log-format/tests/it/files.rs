@@ -22,7 +22,7 @@ use log_format::wal::{
 
 #[test]
 fn a_log_on_real_files_survives_its_process() {
-    let data = fresh("survives");
+    let data = fresh_directory("survives");
     let disk = Arc::new(StdDisk);
     let members = ConfState::new([HostId::new(1)], []);
     let mut wal = Wal::create(Arc::clone(&disk), &data, setup(), members.clone()).unwrap();
@@ -66,7 +66,7 @@ fn a_log_on_real_files_survives_its_process() {
 
 #[test]
 fn readers_on_other_threads_see_appended_entries() {
-    let data = fresh("reader");
+    let data = fresh_directory("reader");
     let mut wal = Wal::create(
         Arc::new(StdDisk),
         &data,
@@ -94,7 +94,7 @@ fn readers_on_other_threads_see_appended_entries() {
 
 #[test]
 fn files_are_for_their_owner_only() {
-    let data = fresh("modes");
+    let data = fresh_directory("modes");
     let wal = Wal::create(
         Arc::new(StdDisk),
         &data,
@@ -112,7 +112,7 @@ fn files_are_for_their_owner_only() {
 
 #[test]
 fn errors_name_the_file_and_the_operation() {
-    let missing = fresh("errors").join("nothing");
+    let missing = fresh_directory("errors").join("nothing");
     let error = StdDisk.open(&missing, Access::Read).unwrap_err();
     assert!(error.is_missing());
     assert_eq!(error.to_string(), format!("open {}", missing.display()));
@@ -170,7 +170,7 @@ fn setup() -> WalSetup {
 }
 
 /// A new directory for this test.
-fn fresh(name: &str) -> PathBuf {
+fn fresh_directory(name: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR"))
         .join("log-format")
         .join(name);

@@ -49,7 +49,7 @@ proptest! {
         in_flight in step(),
         seed: u64,
     ) {
-        let (disk, mut wal, before) = written(&steps, blocks);
+        let (disk, mut wal, before) = log_with_steps(&steps, blocks);
         disk.fail_after_changes(changes);
         let mut after = before.clone();
         let appended = append(&mut wal, &mut after, &in_flight);
@@ -148,7 +148,7 @@ proptest! {
         file: prop::sample::Index,
         bit: prop::sample::Index,
     ) {
-        let (disk, wal, model) = written(&steps, blocks);
+        let (disk, wal, model) = log_with_steps(&steps, blocks);
         drop(wal);
         let files = log_files(&disk);
         let path: &PathBuf = file.get(&files);
@@ -166,7 +166,7 @@ proptest! {
         file: prop::sample::Index,
         sector: prop::sample::Index,
     ) {
-        let (disk, wal, model) = written(&steps, blocks);
+        let (disk, wal, model) = log_with_steps(&steps, blocks);
         drop(wal);
         let files = log_files(&disk);
         let path: &PathBuf = file.get(&files);
@@ -186,7 +186,7 @@ proptest! {
         file: prop::sample::Index,
         length: prop::sample::Index,
     ) {
-        let (disk, wal, _) = written(&steps, blocks);
+        let (disk, wal, _) = log_with_steps(&steps, blocks);
         drop(wal);
         let files = log_files(&disk);
         let cut = file.get(&files);
@@ -274,7 +274,7 @@ fn members(learner: u64) -> ConfState {
 }
 
 /// A log with these batches, all acknowledged.
-fn written(steps: &[Step], blocks: u64) -> (Arc<MemoryDisk>, Wal<MemoryDisk>, Model) {
+fn log_with_steps(steps: &[Step], blocks: u64) -> (Arc<MemoryDisk>, Wal<MemoryDisk>, Model) {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk, blocks).expect("create the log");
     let mut model = empty();

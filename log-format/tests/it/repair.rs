@@ -31,7 +31,7 @@ fn every_byte_of_a_log_is_noticed_and_repaired_from_a_peer() {
         for byte in 0..FILE_BYTES {
             // All bits of it, or two.
             let mask = if byte % 2 == 0 { 0xff } else { 0x24 };
-            match log.survives(file, byte, mask) {
+            match log.corrupt_and_recover(file, byte, mask) {
                 Outcome::Repaired => repaired += 1,
                 Outcome::Scrubbed => scrubbed += 1,
                 Outcome::Torn => torn += 1,
@@ -55,7 +55,7 @@ fn every_bit_of_one_batch_is_noticed_and_repaired_from_a_peer() {
     let log = Log::new();
     for byte in BLOCK..2 * BLOCK {
         for bit in 0..8 {
-            log.survives(&log.files[1], byte, 1 << bit);
+            log.corrupt_and_recover(&log.files[1], byte, 1 << bit);
         }
     }
 }
@@ -83,7 +83,7 @@ fn members_are_repaired_from_a_list_that_is_handed_in() {
     // The batch that holds nothing but members lies in the second file; no other place has this
     // list.
     let (file, at) =
-        log.place_of(|bytes| bytes[64..68] == 1_u32.to_le_bytes() && bytes[48..56] == [0; 8]);
+        log.find_batch(|bytes| bytes[64..68] == 1_u32.to_le_bytes() && bytes[48..56] == [0; 8]);
     log.disk.flip_bit(&file, (at + 110) * 8);
     let order = log.find().expect("an order");
     let RepairInput::Records(need) = order.need else {
@@ -108,7 +108,7 @@ fn members_are_repaired_from_a_list_that_is_handed_in() {
 #[test]
 fn other_entries_are_refused_and_nothing_is_written() {
     let log = Log::new();
-    let (file, at) = log.place_of(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
+    let (file, at) = log.find_batch(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.flip_bit(&file, (at + 300) * 8);
     let order = log.find().expect("an order");
     let writes = log.disk.writes();
@@ -151,7 +151,7 @@ fn other_entries_are_refused_and_nothing_is_written() {
 fn an_unproven_repair_is_refused_with_a_reason() {
     let log = Log::new();
     // Of a header sector nothing is left, and later batches show that it was there.
-    let (file, at) = log.place_of(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
+    let (file, at) = log.find_batch(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.overwrite(&file, at, &[0; 512]);
     let refused = repair::find(&*log.disk, data(), &identity())
         .expect_err("no order")
@@ -197,7 +197,7 @@ fn a_log_of_another_host_is_not_repaired() {
 #[test]
 fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
     let log = Log::new();
-    let (file, at) = log.place_of(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
+    let (file, at) = log.find_batch(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.flip_bit(&file, (at + 300) * 8);
     let before = log.disk.contents(&file).expect("a log file");
     let loss = repair::accept_tail_loss(&*log.disk, data(), &identity()).expect("cut the log");
@@ -242,7 +242,7 @@ fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
 #[test]
 fn a_power_cut_while_a_tail_is_cut_off_leaves_the_damage_or_the_truncated_log() {
     let log = Log::new();
-    let (file, at) = log.place_of(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
+    let (file, at) = log.find_batch(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.flip_bit(&file, (at + 300) * 8);
     for changes in 0..60 {
         for seed in 0..6 {
@@ -270,7 +270,7 @@ fn a_power_cut_while_a_tail_is_cut_off_leaves_the_damage_or_the_truncated_log() 
 #[test]
 fn a_power_cut_during_a_repair_leaves_a_log_that_can_be_repaired() {
     let log = Log::new();
-    let (file, at) = log.place_of(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
+    let (file, at) = log.find_batch(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.flip_bit(&file, (at + 300) * 8);
     log.disk.flip_bit(&file, (at + 1_500) * 8);
     for seed in 0..50 {
@@ -343,7 +343,7 @@ impl Log {
 
     /// Flips bits of one byte, and demands that this is noticed and that the same bytes are there
     /// in the end.
-    fn survives(&self, file: &Path, byte: u64, mask: u8) -> Outcome {
+    fn corrupt_and_recover(&self, file: &Path, byte: u64, mask: u8) -> Outcome {
         let case = format!("{} byte {byte} mask {mask:#04x}", file.display());
         for bit in (0..8).filter(|bit| mask >> bit & 1 == 1) {
             assert!(self.disk.flip_bit(file, byte * 8 + bit));
@@ -435,7 +435,7 @@ impl Log {
     }
 
     /// The file and offset of the batch whose bytes match.
-    fn place_of(&self, is_match: impl Fn(&[u8]) -> bool) -> (PathBuf, u64) {
+    fn find_batch(&self, is_match: impl Fn(&[u8]) -> bool) -> (PathBuf, u64) {
         for (file, contents) in self.files.iter().zip(&self.contents) {
             for (block, bytes) in contents.chunks(4_096).enumerate() {
                 if bytes.starts_with(b"WBAT") && is_match(bytes) {

@@ -57,7 +57,7 @@ fn spooled_records_come_back_in_order_after_a_power_cut() {
             .map(SpoolItem::Record)
             .collect::<Vec<_>>()
     );
-    assert_eq!(kept(&items(&spool, 6)), [6, 7, 8, 9]);
+    assert_eq!(kept_sequences(&items(&spool, 6)), [6, 7, 8, 9]);
     assert_eq!(items(&spool, 10), []);
 }
 
@@ -86,7 +86,7 @@ fn acknowledged_files_are_deleted_while_readers_keep_them() {
     while spool.prepare_spare().unwrap() == log_format::wal::SpareProgress::Working {}
     assert_eq!(files(&disk).len(), 2);
     assert_eq!(pending.count(), 6);
-    assert_eq!(kept(&items(&spool, 5)), [5, 6]);
+    assert_eq!(kept_sequences(&items(&spool, 5)), [5, 6]);
     // The file that is being written goes only once it is closed.
     assert_eq!(spool.acknowledge(OriginSequence::new(6)).unwrap(), 1);
     spool.close_file();
@@ -95,7 +95,7 @@ fn acknowledged_files_are_deleted_while_readers_keep_them() {
     spool.append(&[record(7, 10, false)]).unwrap();
     assert_eq!(items(&spool, 7), [SpoolItem::Record(record(7, 10, false))]);
     drop(spool);
-    assert_eq!(kept(&items(&open(&disk).0, 7)), [7]);
+    assert_eq!(kept_sequences(&items(&open(&disk).0, 7)), [7]);
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
     let dropped_count: u64 = dropped.iter().map(|dropped| dropped.count.unwrap()).sum();
     let found = items(&spool, 1);
     let actions: Vec<u64> = (1..=30).filter(|sequence| sequence % 4 == 1).collect();
-    let kept = kept(&found);
+    let kept = kept_sequences(&found);
     assert!(
         actions.iter().all(|action| kept.contains(action)),
         "{kept:?}"
@@ -153,7 +153,7 @@ fn a_full_spool_reports_dropped_observations_after_any_power_cut() {
         let items = items(&open_with(&disk, options).0, 1);
         let dropped: u64 = gaps(&items).iter().filter_map(|gap| gap.count).sum();
         assert!(
-            kept(&items).len() as u64 + dropped >= 5,
+            kept_sequences(&items).len() as u64 + dropped >= 5,
             "after {changes} changes: {items:?}"
         );
         if is_over {
@@ -176,12 +176,12 @@ fn actions_alone_may_fill_a_spool_and_then_nothing_is_written() {
     let expected = "the spool holds 98304 bytes of reports that lead to blocks, which are never dropped; the limit is 98304";
     assert_eq!(error.to_string(), expected);
     assert_eq!(spool.last().get(), sequence - 1);
-    assert_eq!(kept(&items(&spool, 1)), (1..sequence).collect::<Vec<_>>());
+    assert_eq!(kept_sequences(&items(&spool, 1)), (1..sequence).collect::<Vec<_>>());
     spool.acknowledge(OriginSequence::new(1)).unwrap();
     spool.append(&[record(sequence, 5_000, true)]).unwrap();
     drop(spool);
     assert_eq!(
-        kept(&items(&open_with(&disk, SMALL).0, 2)),
+        kept_sequences(&items(&open_with(&disk, SMALL).0, 2)),
         (2..=sequence).collect::<Vec<_>>()
     );
 }
@@ -273,14 +273,14 @@ fn a_full_disk_costs_neither_the_log_its_reserve_nor_the_spool_a_record() {
     };
     disk.set_capacity(0);
     fill(&mut spool);
-    let before = kept(&items(&spool, 1));
+    let before = kept_sequences(&items(&spool, 1));
     let refused = spool.append(&[record(1_000, 3_000, true)]);
     assert!(
         matches!(refused, Err(SpoolError::NoFile { .. })),
         "{refused:?}"
     );
     assert!(spool.prepare_spare().is_err());
-    assert_eq!(kept(&items(&spool, 1)), before);
+    assert_eq!(kept_sequences(&items(&spool, 1)), before);
     assert!(disk.contents(Path::new("/data/reserve")).is_some());
     drop(spool);
     let (mut spool, found) = open_with(&disk, SMALL);
@@ -330,7 +330,7 @@ fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
     );
     assert_eq!(used(), before - 2 * OPTIONS.file_bytes);
     spool.append(&[record(5, 10, true)]).unwrap();
-    assert_eq!(kept(&items(&spool, 3)), [3, 4, 5]);
+    assert_eq!(kept_sequences(&items(&spool, 3)), [3, 4, 5]);
     disk.set_capacity(1 << 30);
     spool.append(&[record(6, 5_000, true)]).unwrap();
 }
@@ -353,7 +353,7 @@ fn opening_the_spool_makes_a_batch_durable_whose_sync_failed() {
     spool.append(&[record(3, 10, true)]).unwrap();
     drop(spool);
     disk.crash(11);
-    assert_eq!(kept(&items(&open(&disk).0, 1)), [1, 2, 3]);
+    assert_eq!(kept_sequences(&items(&open(&disk).0, 1)), [1, 2, 3]);
 }
 
 #[test]
@@ -371,12 +371,12 @@ fn a_header_that_cannot_be_read_is_read_by_a_later_start_until_its_loss_is_known
     unreadable(&disk, 2);
     let (spool, found) = open(&disk);
     assert_eq!(found.damage.len(), 1);
-    assert_eq!(kept(&items(&spool, 1)), [1, 3]);
+    assert_eq!(kept_sequences(&items(&spool, 1)), [1, 3]);
     check_gaps(&items(&spool, 1), 1, 4);
     drop(spool);
     let (spool, found) = open(&disk);
     assert_eq!(
-        (found.damage, kept(&items(&spool, 1))),
+        (found.damage, kept_sequences(&items(&spool, 1))),
         (Vec::new(), vec![1, 2, 3])
     );
     drop(spool);
@@ -387,7 +387,7 @@ fn a_header_that_cannot_be_read_is_read_by_a_later_start_until_its_loss_is_known
     spool.acknowledge(OriginSequence::new(3)).unwrap();
     assert_eq!(files(&disk).len(), 1);
     drop(spool);
-    assert_eq!(kept(&items(&open(&disk).0, 1)), [3]);
+    assert_eq!(kept_sequences(&items(&open(&disk).0, 1)), [3]);
 }
 
 #[test]
@@ -432,7 +432,7 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
         Defect::Unreadable { times: 100 },
     );
     let items = items(&start(&disk, 4), 1);
-    assert_eq!(kept(&items), [number(2, 1), number(3, 1)]);
+    assert_eq!(kept_sequences(&items), [number(2, 1), number(3, 1)]);
     let covers_lost_record =
         |gap: &SpoolDropped| (gap.from.get()..=gap.to.get()).contains(&number(2, 2));
     assert!(gaps(&items).iter().any(covers_lost_record), "{items:?}");
@@ -454,7 +454,7 @@ fn a_lost_batch_is_reported_even_if_the_next_header_is_damaged_too() {
         assert_eq!(found.damage.len(), 1, "byte {byte}");
         spool.append(&[record(4, 10, true)]).unwrap();
         let items = items(&spool, 1);
-        assert_eq!(kept(&items), [1, 4], "byte {byte}");
+        assert_eq!(kept_sequences(&items), [1, 4], "byte {byte}");
         check_gaps(&items, 1, 4);
     }
 }
@@ -506,7 +506,7 @@ fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
             let (mut spool, found) = open(&disk);
             let items = items(&spool, 1);
             check_records(&items);
-            let missing = 24 - kept(&items).len();
+            let missing = 24 - kept_sequences(&items).len();
             lost += missing;
             assert!(
                 missing <= 12,
@@ -576,7 +576,7 @@ proptest! {
         prop_assert!(gaps.iter().skip(1).all(|gap| gap.count.is_some()));
         if gaps.iter().all(|gap| gap.count.is_some()) {
             let dropped: u64 = gaps.iter().filter_map(|gap| gap.count).sum();
-            prop_assert_eq!(kept(&after).len() as u64 + dropped, reached);
+            prop_assert_eq!(kept_sequences(&after).len() as u64 + dropped, reached);
         }
 
         // The spool stays usable.
@@ -694,7 +694,7 @@ fn gaps(items: &[SpoolItem]) -> Vec<SpoolDropped> {
     items.iter().filter_map(gap).collect()
 }
 
-fn kept(items: &[SpoolItem]) -> Vec<u64> {
+fn kept_sequences(items: &[SpoolItem]) -> Vec<u64> {
     records(items)
         .iter()
         .map(|record| record.sequence.get())

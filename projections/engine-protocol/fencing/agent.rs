@@ -201,7 +201,7 @@ impl Agent {
     ) {
         while self.budget.has_room(AGENT_SHARE, now) && self.server_budget.has_room(limit, now) {
             let Some(probe_action) =
-                (0..AgentPart::COUNT).find_map(|_| self.next_question(local_servers, now))
+                (0..AgentPart::COUNT).find_map(|_| self.next_server_probe(local_servers, now))
             else {
                 return;
             };
@@ -211,7 +211,7 @@ impl Agent {
         }
     }
 
-    fn next_question(
+    fn next_server_probe(
         &mut self,
         local_servers: &[LocalServer],
         now: Duration,
@@ -324,7 +324,7 @@ impl Agent {
             Frame::Has(_, mac) if probe.gateway.has_mac(*mac) => {}
             Frame::Has(address, mac) => {
                 for local in local_servers.filter(|local| local.address == *address) {
-                    self.source_side.note_rival(local, now);
+                    self.source_side.record_duplicate_address(local, now);
                 }
                 let is_match =
                     |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
@@ -353,7 +353,7 @@ impl Agent {
                     *host == self.host
                         && named(local).is_some_and(|epoch| {
                             self.source_side
-                                .is_here(local, *notice, epoch, is_reached, now, actions)
+                                .handle_notice(local, *notice, epoch, is_reached, now, actions)
                         })
                 };
                 let present_servers = Vec::from_iter(

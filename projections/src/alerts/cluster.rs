@@ -66,7 +66,7 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
     [
         watch_only_alert,
         trial_alert,
-        unsent(views),
+        unsent_messages_alert(views),
         license(views, now),
     ]
     .into_iter()
@@ -83,7 +83,7 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
 }
 
 /// The alert about messages that a mail server or webhook does not accept, or that were given up.
-fn unsent(views: &ReadModels) -> Option<Alert> {
+fn unsent_messages_alert(views: &ReadModels) -> Option<Alert> {
     let mut troubles = Vec::new();
     let mut failed_count = 0;
     for channel in Channel::ALL {

@@ -48,7 +48,7 @@ pub(super) fn find(
         let remedy = format!("`palisade {command} show {name}` has its runs");
         let alert =
             |kind, trouble: &str| target.alert(kind, &format!("job {name}: {trouble}"), &remedy);
-        failed_run(
+        add_failed_run_alert(
             hosting,
             cluster,
             plan,
@@ -111,7 +111,7 @@ pub(super) fn find(
         .servers()
         .filter(|server| is_selected(server) && !is_at_site(hosting, server))
     {
-        of_server(hosting, server, findings);
+        find_for_server(hosting, server, findings);
     }
 }
 
@@ -218,7 +218,7 @@ fn target_of(hosting: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Opt
 }
 
 /// Adds one alert for all servers of a job whose last copy has failed.
-fn failed_run(
+fn add_failed_run_alert(
     hosting: Hosting<'_>,
     cluster: &ClusterView,
     plan: &ScheduleState,
@@ -304,7 +304,7 @@ fn was_away(hosting: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
     })
 }
 
-fn of_server(hosting: Hosting<'_>, server: &Server, findings: &mut Findings) {
+fn find_for_server(hosting: Hosting<'_>, server: &Server, findings: &mut Findings) {
     let target = AlertTarget::server(server);
     let name = &server.profile.name;
     let remedy = format!("`palisade server show {name}` lists its jobs, replicas and backups");

@@ -24,7 +24,7 @@ pub(super) fn find(
         liveness
             .flaws
             .iter()
-            .map(|flaw| of_flaw(hosting, place, flaw)),
+            .map(|flaw| alert_for_flaw(hosting, place, flaw)),
     );
     let target = AlertTarget::pool(place.host, &place.pool);
     match liveness.has_failing_disk {
@@ -43,7 +43,7 @@ pub(super) fn find(
     }
 }
 
-fn of_flaw(hosting: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
+fn alert_for_flaw(hosting: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
     let target = AlertTarget::pool(*host, pool);
     let host = hosting.host_name(*host);
     let alert = |kind, text: String, remedy: String| {

@@ -223,7 +223,7 @@ fn with_reasons(alert: Alert, servers: &[(&Server, String)]) -> Alert {
 pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     for host in hosting.compute.engine_hosts() {
         findings.found.extend(
-            held(hosting, host)
+            held_failover_alert(hosting, host)
                 .into_iter()
                 .chain(stuck_drain(hosting, host)),
         );
@@ -232,7 +232,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
 
 /// The alert about held failovers. It becomes due together with the alert about the host, so that
 /// both share a mail.
-fn held(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
+fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let is_down = hosting.compute.down_since(host).is_some();
     let patience = match hosting.is_active(host) {
         true if hosting.compute.capabilities_of(host).is_err() => AlertKind::EnginesDown.patience(),
@@ -289,7 +289,7 @@ fn held(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
 
 /// The alert about a drained host that phones still need to reach servers that have left it. A
 /// server whose hook is still running does not count, since it needs no manual action yet.
-fn depended_on(hosting: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
+fn still_needed_alert(hosting: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     let mut dependents = hosting.compute.dependents_of(host);
     dependents.retain(|(.., dependence)| *dependence != Dependence::HookPending);
     let (_, remedy) = dependents.first().map(|(server, address, dependence)| {
@@ -316,7 +316,7 @@ fn stuck_drain(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     );
     let name = hosting.host_name(host);
     if stuck.is_empty() {
-        return depended_on(hosting, host, &name);
+        return still_needed_alert(hosting, host, &name);
     }
     let remedy = format!(
         "make room on another host; `palisade host drain {name}` repeats failed moves, and \

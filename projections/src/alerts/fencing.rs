@@ -21,12 +21,12 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             .filter(|host| !compute.is_away(*host));
         findings
             .found
-            .extend(present_hosts.filter_map(|host| unheard(hosting, host)));
+            .extend(present_hosts.filter_map(|host| unheard_broadcasts_alert(hosting, host)));
     }
 }
 
 /// The alert names no server, since all of them still work and no customer can fix the problem.
-fn unheard(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
+fn unheard_broadcasts_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let compute = hosting.compute;
     let failed_test = |server: &Server| {
         let FenceGap::Unheard(standby) = compute.fence_gap(server)? else {

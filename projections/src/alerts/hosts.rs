@@ -26,7 +26,7 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         if let Some(HostState::Inactive { last_heard }) =
             hosting.views.hosts.get(host.id).map(|row| row.state)
         {
-            findings.found.push(down(hosting, host, last_heard));
+            findings.found.push(host_down_alert(hosting, host, last_heard));
         }
         findings
             .found
@@ -73,8 +73,8 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         }
         findings
             .found
-            .extend(tests(&target, host, hosting.now).filter(|alert| !has_sensor_alert(alert)));
-        findings.found.extend(engines(hosting, &target, host.id));
+            .extend(self_test_alerts(&target, host, hosting.now).filter(|alert| !has_sensor_alert(alert)));
+        findings.found.extend(engines_down_alert(hosting, &target, host.id));
         disk(&target, status, findings);
     }
 }
@@ -94,7 +94,7 @@ pub(super) fn unheard<'a>(
         .hosts
         .iter()
         .filter(is_unrecorded)
-        .filter_map(move |host| Some(down(hosting, host, host.unknown_since?)))
+        .filter_map(move |host| Some(host_down_alert(hosting, host, host.unknown_since?)))
 }
 
 /// The ids of the open alerts about a host that cannot be judged while the host does not answer.
@@ -113,7 +113,7 @@ fn undecidable_alerts(hosting: Hosting<'_>, host: HostId) -> impl Iterator<Item 
         .map(|alert| alert.id.clone())
 }
 
-fn down(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
+fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     let name = &host.name;
     let long_lease = hosting.long_lease_until(host.id);
     let alert = |text: &str, remedy: &str| Alert {
@@ -196,7 +196,7 @@ fn runs_on_until(
     }
 }
 
-fn engines(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+fn engines_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
     let since = hosting
         .compute
         .host(host)
@@ -313,7 +313,7 @@ fn countries(target: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Al
 
 /// One alert for the systems that a host does not protect, and one for the systems without a recent
 /// passed self-test.
-fn tests(target: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
+fn self_test_alerts(target: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
     let mut unprotected = Vec::new();
     let mut untested = Vec::new();
     for (system, test) in &host.tests {

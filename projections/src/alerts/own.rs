@@ -25,7 +25,7 @@ use crate::decide::{Compute, Server, ServerPhase};
 use crate::read::Hosting;
 
 /// A disk with less free space cannot store a voicemail, since the file system needs some of it.
-const MIN_ROOM_BYTES: u64 = 4 << 20;
+const MIN_FREE_BYTES: u64 = 4 << 20;
 /// The alert about the cluster's CA begins this many days before the CA expires.
 const AUTHORITY_NOTICE_DAYS: u32 = 365;
 /// The kinds of alerts that mean that a server is out of service.
@@ -181,7 +181,7 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
         };
         findings
             .found
-            .extend(liveness.fault.map(|fault| of_pool(hosting, &place, fault)));
+            .extend(liveness.fault.map(|fault| pool_fault_alert(hosting, &place, fault)));
         disks::find(hosting, &place, liveness, &mut findings);
     }
     for server_facts in &facts.servers {
@@ -190,7 +190,7 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
         };
         let is_broken =
             |pool: &PoolLiveness| pool.pool == server.place.pool && pool.fault.is_some();
-        of_server(
+        find_for_server(
             hosting,
             server,
             server_facts,
@@ -345,7 +345,7 @@ pub(super) fn failing_background_tasks(
     Vec::from_iter(text.map(alert))
 }
 
-fn of_pool(hosting: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
+fn pool_fault_alert(hosting: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     let (kind, trouble, remedy) = match fault {
         PoolFault::Gone => (
             AlertKind::PoolGone,
@@ -383,7 +383,7 @@ fn of_pool(hosting: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     )
 }
 
-fn of_server(
+fn find_for_server(
     hosting: Hosting<'_>,
     server: &Server,
     facts: &ServerFacts,
@@ -440,11 +440,11 @@ fn of_server(
             .undecided
             .insert(target.id(AlertKind::ServerOffNetwork));
     }
-    of_snapshot(&target, facts, findings);
-    of_ports(&target, facts.gauges, findings);
-    of_guest(hosting, &target, facts, findings);
+    find_snapshot_problems(&target, facts, findings);
+    find_port_problems(&target, facts.gauges, findings);
+    find_guest_problems(hosting, &target, facts, findings);
     audio::of_server(&target, &facts.audio, findings);
-    of_limits(hosting, server, &target, facts.gauges, findings);
+    find_limit_problems(hosting, server, &target, facts.gauges, findings);
     let listing = &format!("`palisade server phones {name}` lists the phones");
     let advice = &format!("`palisade server logs {name}` shows its output");
     phones::find(
@@ -510,7 +510,7 @@ fn outage(
 }
 
 /// Finds the problems inside a guest that do not end its first process.
-fn of_guest(
+fn find_guest_problems(
     hosting: Hosting<'_>,
     target: &AlertTarget,
     facts: &ServerFacts,
@@ -553,7 +553,7 @@ fn of_guest(
     }));
 }
 
-fn of_ports(target: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
+fn find_port_problems(target: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
     match gauges.lacks_port_rules {
         Some(true) => findings.found.push(target.alert(
             AlertKind::PortsUnguarded,
@@ -565,7 +565,7 @@ fn of_ports(target: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
     }
 }
 
-fn of_snapshot(target: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
+fn find_snapshot_problems(target: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
     let name = target.name();
     let (text, remedy) = match facts.gauges.snapshot {
         Some(SnapshotTrouble::HookFails) => (
@@ -593,7 +593,7 @@ fn of_snapshot(target: &AlertTarget, facts: &ServerFacts, findings: &mut Finding
     ));
 }
 
-fn of_limits(
+fn find_limit_problems(
     hosting: Hosting<'_>,
     server: &Server,
     target: &AlertTarget,
@@ -617,7 +617,7 @@ fn of_limits(
     // Without a size of its own, a disk has a share of its pool, and the pool has the warning.
     let size = ServerOption::disk_bytes(&server.profile.options).copied();
     let disk = gauges.disk.map(|measured| {
-        let is_full = measured.limit.saturating_sub(measured.used) < MIN_ROOM_BYTES;
+        let is_full = measured.limit.saturating_sub(measured.used) < MIN_FREE_BYTES;
         (
             LimitUsage {
                 limit: size.unwrap_or(u64::MAX),

@@ -96,7 +96,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         );
     }
     for network in compute.networks().filter(|server_network| {
-        !compute.awaits_bridge(server_network) && compute.ends_at_each_host(server_network)
+        !compute.awaits_bridge(server_network) && compute.is_host_local(server_network)
     }) {
         findings.found.extend(split(hosting, network));
     }
@@ -184,18 +184,18 @@ fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
 
 /// Both ends see a tunnel fail, and one alert is enough.
 fn tunnel(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
-    let rank = |host_id: HostId| (hosting.compute.beyond_tunnels(host_id).count(), host_id);
+    let rank = |host_id: HostId| (hosting.compute.unreachable_tunnel_peers(host_id).count(), host_id);
     let is_reported_by_peer = |peer: HostId| {
         rank(host) < rank(peer)
             && hosting
                 .compute
-                .beyond_tunnels(peer)
+                .unreachable_tunnel_peers(peer)
                 .any(|host_id| host_id == host)
     };
     let peers = Vec::from_iter(
         hosting
             .compute
-            .beyond_tunnels(host)
+            .unreachable_tunnel_peers(host)
             .filter(|peer| !is_reported_by_peer(*peer))
             .map(|peer| hosting.host_name(peer)),
     );

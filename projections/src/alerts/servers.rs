@@ -133,7 +133,7 @@ fn filtered_packets(hosting: Hosting<'_>, server: &Server, target: &AlertTarget)
     let name = target.name();
     let verb = if is_dropped { "drops" } else { "would drop" };
     let others_suffix = packets.next().map_or("", |_| ", and others");
-    let filter = if first.is_of_guard() {
+    let filter = if first.is_caught_by_host_rules() {
         "host"
     } else {
         "anti-spoofing filter"

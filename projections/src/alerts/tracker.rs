@@ -8,7 +8,7 @@ use log_format::event::Alert;
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use super::{AlertKind, fits_an_event};
+use super::{AlertKind, count_fitting_in_event};
 use crate::decide::Alerts;
 
 /// How long a problem must persist after the end of the alert that named its cause. Servers need
@@ -157,7 +157,7 @@ impl Tracker {
         }
         raised.sort_by_key(AlertKind::rank);
         for alerts in [&mut raised, &mut ended] {
-            alerts.truncate(fits_an_event(alerts));
+            alerts.truncate(count_fitting_in_event(alerts));
         }
         Changes { raised, ended }
     }

@@ -99,22 +99,22 @@ pub fn kept_since(days: Option<u32>, now: Timestamp) -> Timestamp {
 impl Filter {
     /// Checks the conditions that can be judged from the entry alone, since making its record costs
     /// far more.
-    pub(super) fn fits_entry(&self, entry: &Envelope) -> bool {
+    pub(super) fn matches_entry(&self, entry: &Envelope) -> bool {
         match Carried::within(entry) {
-            Some(carried) => self.fits_events(
+            Some(carried) => self.matches_events(
                 &carried.envelope,
                 carried.time_for_readers(self.recovered_at),
             ),
-            None => self.fits_events(entry, entry.accepted_at),
+            None => self.matches_events(entry, entry.accepted_at),
         }
     }
 
-    fn fits_events(&self, envelope: &Envelope, time_for_readers: Timestamp) -> bool {
+    fn matches_events(&self, envelope: &Envelope, time_for_readers: Timestamp) -> bool {
         let at = envelope.accepted_at;
         let Some(main) = main_event(envelope) else {
             return false;
         };
-        if !self.meets_times(at, at) {
+        if !self.overlaps_times(at, at) {
             return false;
         }
         let author = Author::of(envelope, main);
@@ -164,7 +164,7 @@ impl Filter {
     }
 
     /// Checks the conditions that need the finished record.
-    pub(super) fn fits_record(&self, record: &Record) -> bool {
+    pub(super) fn matches_record(&self, record: &Record) -> bool {
         match &self.search_terms {
             Some(SearchTerm::Text(text)) => {
                 let targets = record.targets.iter().map(|target| &target.name);
@@ -183,8 +183,8 @@ impl Filter {
     }
 
     /// Whether entries that were accepted within these times may hold a wanted record.
-    pub(super) fn meets_entries(&self, first: Timestamp, last: Timestamp) -> bool {
-        self.meets_times(
+    pub(super) fn overlaps_entries(&self, first: Timestamp, last: Timestamp) -> bool {
+        self.overlaps_times(
             if first <= self.recovered_at {
                 Timestamp::ZERO
             } else {
@@ -194,7 +194,7 @@ impl Filter {
         )
     }
 
-    pub(super) fn meets_times(&self, first: Timestamp, last: Timestamp) -> bool {
+    pub(super) fn overlaps_times(&self, first: Timestamp, last: Timestamp) -> bool {
         self.since <= last && self.until.is_none_or(|until| first <= until)
     }
 

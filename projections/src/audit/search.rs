@@ -20,11 +20,11 @@ use crate::read::{HostsView, SortOrder};
 
 /// The maximum number of entries in a span. A usual chapter fits, even though chapters are closed a
 /// little late.
-const SPAN: u64 = 32_768;
+const MAX_SPAN_ENTRIES: u64 = 32_768;
 /// A call starts no further span once it has read this many entries.
-const MAX_READ: u64 = 4 * SPAN;
+const MAX_READ: u64 = 4 * MAX_SPAN_ENTRIES;
 /// Opening a chapter's files costs as much as reading this many entries.
-const OPENING: u64 = 256;
+const CHAPTER_OPENING_COST: u64 = 256;
 /// A call ends once the records that it has found take this many bytes.
 const MAX_BYTES: usize = 2 << 20;
 /// The maximum number of summaries of sealed spans. The oldest are evicted first.
@@ -87,16 +87,16 @@ impl<'a> Span<'a> {
 
     fn parts(self) -> impl Iterator<Item = Self> {
         (self.first.get()..=self.last.get())
-            .step_by(SPAN as usize)
+            .step_by(MAX_SPAN_ENTRIES as usize)
             .map(move |first| Self {
                 first: LogIndex::new(first),
-                last: LogIndex::new(first.saturating_add(SPAN - 1)).min(self.last),
+                last: LogIndex::new(first.saturating_add(MAX_SPAN_ENTRIES - 1)).min(self.last),
                 ..self
             })
     }
 
     fn cost(&self) -> u64 {
-        self.last.get().saturating_sub(self.first.get()) + OPENING
+        self.last.get().saturating_sub(self.first.get()) + CHAPTER_OPENING_COST
     }
 }
 
@@ -109,7 +109,7 @@ pub struct Query {
     pub upto: LogIndex,
     pub order: SortOrder,
     /// The maximum number of records to return.
-    pub most: usize,
+    pub max_records: usize,
     pub filter: Filter,
 }
 
@@ -120,7 +120,7 @@ impl Query {
             from,
             upto: LogIndex::new(u64::MAX),
             order: SortOrder::Ascending,
-            most: usize::MAX,
+            max_records: usize::MAX,
             filter,
         }
     }
@@ -224,18 +224,18 @@ impl Index {
             entries_read += skipped_entries + span.cost();
             for (seq, mut envelope) in in_order(self.read(log, &span)?, query.order) {
                 reached_time = envelope.accepted_at;
-                if !wanted_range.contains(&seq) || !query.filter.fits_entry(&envelope) {
+                if !wanted_range.contains(&seq) || !query.filter.matches_entry(&envelope) {
                     continue;
                 }
                 query.filter.hide(&mut envelope);
                 let mut record = Record::of(seq, &envelope, &self.values, hosts);
                 if !record
                     .as_ref()
-                    .is_some_and(|record| query.filter.fits_record(record))
+                    .is_some_and(|record| query.filter.matches_record(record))
                 {
                     continue;
                 }
-                let is_full = query.most <= found.records.len() || bytes >= MAX_BYTES;
+                let is_full = query.max_records <= found.records.len() || bytes >= MAX_BYTES;
                 if is_full {
                     return Ok(Found {
                         next: Some(seq),
@@ -261,7 +261,7 @@ impl Index {
 
     fn may_fit(&self, span: &Span<'_>, filter: &Filter) -> bool {
         span.seal.is_none_or(|seal| {
-            filter.meets_entries(seal.first_accepted, seal.last_accepted)
+            filter.overlaps_entries(seal.first_accepted, seal.last_accepted)
                 && self
                     .summaries
                     .get(&span.first)

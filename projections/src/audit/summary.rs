@@ -102,7 +102,7 @@ impl Summary {
             Some(_) | None => true,
         };
         is_mentioned
-            && filter.meets_times(self.first, self.last)
+            && filter.overlaps_times(self.first, self.last)
             && self.may_have(if filter.wants_automatic() {
                 Key::Record
             } else {

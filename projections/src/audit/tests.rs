@@ -255,7 +255,7 @@ fn check_pages(log: &Sparse) {
         for most in [1, 7, 200] {
             let query = Query {
                 order,
-                most,
+                max_records: most,
                 ..Query::onwards(LogIndex::new(0), Filter::default())
             };
             let found = log.search(&mut Index::default(), query);
@@ -463,7 +463,7 @@ impl Sparse {
         loop {
             let before = self.reads.get();
             let Ok(found) = index.find(self, &query, &HostsView::default());
-            assert!(self.reads.get() - before <= 16 && found.records.len() <= query.most);
+            assert!(self.reads.get() - before <= 16 && found.records.len() <= query.max_records);
             records.extend(found.records);
             match (found.next, query.order) {
                 (None, _) => return records,

@@ -66,7 +66,7 @@ impl Values {
         let envelope = original(envelope);
         // A removal ends the quotas of a customer.
         let tracked_events = events(&envelope)
-            .filter(|event| is_followed(event) || event.kind() == Kind::CustomerRemoved);
+            .filter(|event| is_tracked(event) || event.kind() == Kind::CustomerRemoved);
         for event in tracked_events {
             self.note_event(index, event);
         }
@@ -99,13 +99,13 @@ impl Values {
 
     /// Whether an entry's record needs the values from all earlier entries.
     pub(super) fn are_needed(envelope: &Envelope) -> bool {
-        events(&original(envelope)).any(is_followed)
+        events(&original(envelope)).any(is_tracked)
     }
 
     /// An event's changes, each with its previous value.
     pub(super) fn changes(&self, index: LogIndex, event: &Event) -> Vec<Change> {
         let mut changes = changes(event);
-        if !is_followed(event) || self.full_at.is_some_and(|full| full < index) {
+        if !is_tracked(event) || self.full_at.is_some_and(|full| full < index) {
             return changes;
         }
         let Some(target) = main_target(event) else {
@@ -138,7 +138,7 @@ impl Values {
 
 /// Whether the values that an event sets are tracked. All such events have the class `Audit`, so
 /// chapters without that class need not be read.
-fn is_followed(event: &Event) -> bool {
+fn is_tracked(event: &Event) -> bool {
     matches!(
         event.kind(),
         Kind::SettingsChanged

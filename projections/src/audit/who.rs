@@ -77,14 +77,14 @@ impl<'a> Author<'a> {
         for event in events(envelope) {
             match (event, account(event)) {
                 (Event::Access(AccessEvent::ChangeRequested(requested)), _) => {
-                    author.show(requested)
+                    author.apply_credential(requested)
                 }
                 (_, Some(AccountEvent::CallerIdentified(caller))) => author.identify(caller),
                 (_, Some(AccountEvent::RequestNoted(noted))) => {
                     noted
                         .requested
                         .iter()
-                        .for_each(|requested| author.show(requested));
+                        .for_each(|requested| author.apply_credential(requested));
                     author.identify(&noted.caller);
                 }
                 // The leader writes the entry on behalf of the user who requested the batch.
@@ -96,7 +96,7 @@ impl<'a> Author<'a> {
     }
 
     fn of_event(event: &'a Event) -> Self {
-        let name = named(event);
+        let name = named_author(event);
         let (kind, user, source) = match (event, account(event)) {
             (Event::Access(AccessEvent::SignedIn(began)), _) => {
                 (WhoKind::OneTimePassword, None, Some(began.address))
@@ -131,7 +131,7 @@ impl<'a> Author<'a> {
         }
     }
 
-    fn show(&mut self, ChangeRequested { by, credential }: &ChangeRequested) {
+    fn apply_credential(&mut self, ChangeRequested { by, credential }: &ChangeRequested) {
         self.kind = match credential.kind {
             CredentialKind::Session => WhoKind::OneTimePassword,
             CredentialKind::LocalToken => WhoKind::Local,
@@ -176,7 +176,7 @@ impl<'a> Author<'a> {
 }
 
 /// The user that an event names as its author.
-fn named(event: &Event) -> Option<Text> {
+fn named_author(event: &Event) -> Option<Text> {
     // A search reads millions of these two events, and formatting their fields would dominate its
     // time.
     if let Event::Denylist(

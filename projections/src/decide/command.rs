@@ -678,7 +678,7 @@ impl Command {
                 hosts::announce_key(model, &self.origin, announced)
             }
             CommandBody::ReportVersions(reported) => {
-                hosts::is_member_itself(model, &self.origin, reported.host)
+                hosts::require_own_report(model, &self.origin, reported.host)
                     .map(|()| vec![reported.into()])
             }
             CommandBody::ReportAddresses(reported) => {
@@ -688,11 +688,11 @@ impl Command {
             CommandBody::CutChapter { last } => chapters::cut(model, last),
             CommandBody::SealChapter(sealed) => chapters::seal(model, sealed),
             CommandBody::WitnessSeal(witnessed) => {
-                hosts::is_member_itself(model, &self.origin, witnessed.host)?;
+                hosts::require_own_report(model, &self.origin, witnessed.host)?;
                 chapters::witness(model, witnessed)
             }
             CommandBody::AnnounceState(saved) => {
-                hosts::is_member_itself(model, &self.origin, saved.host)?;
+                hosts::require_own_report(model, &self.origin, saved.host)?;
                 chapters::announce(model, saved)
             }
             CommandBody::RollUpAttacks { chapter, counts } => {

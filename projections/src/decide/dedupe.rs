@@ -122,7 +122,7 @@ impl Dedupe {
 
     /// Skips the observations up to `to`, which the host has reported as dropped.
     fn skip(&mut self, index: LogIndex, origin: &Origin, to: OriginSequence) {
-        let acknowledged = self.held(index, origin);
+        let acknowledged = self.origin_entry(index, origin);
         acknowledged.sequence = acknowledged.sequence.max(to);
         acknowledged.index = index;
     }
@@ -134,7 +134,7 @@ impl Dedupe {
     }
 
     fn acknowledge(&mut self, index: LogIndex, origin: &Origin) {
-        let acknowledged = self.held(index, origin);
+        let acknowledged = self.origin_entry(index, origin);
         if acknowledged.sequence.get().saturating_add(1) < origin.sequence.get() {
             acknowledged.gaps = acknowledged.gaps.saturating_add(1);
         }
@@ -144,7 +144,7 @@ impl Dedupe {
 
     /// The state of an origin. A new one replaces the least recently active one if there are too
     /// many.
-    fn held(&mut self, index: LogIndex, origin: &Origin) -> &mut Acknowledged {
+    fn origin_entry(&mut self, index: LogIndex, origin: &Origin) -> &mut Acknowledged {
         let key = (origin.host, origin.incarnation);
         if !self.origins.contains_key(&key) && self.origins.len() >= MAX_ORIGINS {
             let oldest = self

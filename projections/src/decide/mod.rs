@@ -47,7 +47,7 @@ pub use access::explain::{AccessFinding, AccessQuestion};
 pub use access::reach::{Rights, rate_limited_customers};
 pub use access::refused::{Refused, Unprobed, quoted};
 pub use access::rights::Caller;
-pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, OF_OWN_SYSTEMS, SYSTEM, is_built_in};
+pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, OWN_SYSTEM_PRIVILEGES, SYSTEM, is_built_in};
 pub use access::sessions::{MAX_SESSIONS, Sessions};
 pub use access::sign_in::totp_step;
 pub use access::suspension::Suspension;
@@ -131,7 +131,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     }
     mail::rate_limit_account_mail(model, rights.as_ref(), &mut events, now.log)?;
     if let Some(rights) = rights {
-        access::rights::name_caller(model, command, &rights, &mut events);
+        access::rights::append_caller_events(model, command, &rights, &mut events);
     }
     Ok(Decision::Events(events))
 }
@@ -139,7 +139,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
 /// Adds what follows from the events of any command: ended unblocks, and messages.
 fn add_consequences(model: &Model, body: &CommandBody, events: &mut Vec<Event>, now: Times) {
     protection::unblocks::end_with_blocks(model, events);
-    model.log_time.fit(events, body, now);
+    model.log_time.adjust_end_times(events, body, now);
     mail::queue_messages(model, body, events, now.log);
 }
 

@@ -28,7 +28,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, AddressRules, CountryAccess};
 use super::protection::settings::Settings;
 use super::{Accounts, Compute, KnownSources, Licensing, LogTime, Mail, Sessions, Times};
-use crate::address::{NeverBlocked, canonical, special};
+use crate::address::{NeverBlocked, canonical, special_meaning};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
 
@@ -275,11 +275,11 @@ impl Model {
 
     /// What applies to an address now. A block of a single port does not count.
     pub fn verdict(&self, address: IpAddr, now: Timestamp) -> Verdict {
-        precedence::verdict(&self.held(address, None, now))
+        precedence::verdict(&self.address_rules(address, None, now))
     }
 
     /// All rules about an address, and about one of its ports if `port` is set.
-    pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
+    pub fn address_rules(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
         let owner = self.hosts.owner(address).map(NeverBlocked::Host);
         #[cfg(bug = "untouchable_blocked")]
@@ -288,7 +288,7 @@ impl Model {
         } else {
             owner
         };
-        let never_blocked = special(address).or(owner);
+        let never_blocked = special_meaning(address).or(owner);
         if never_blocked.is_some() {
             return AddressRules {
                 never: never_blocked,

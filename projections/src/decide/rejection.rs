@@ -12,7 +12,7 @@ use thiserror::Error;
 
 use super::protection::feeds::MAX_FEED_NAME;
 use super::{RefusalText, Refused, Unprobed};
-use crate::address::{NeverBlocked, shown};
+use crate::address::{NeverBlocked, format_network};
 use crate::license::LicenseRefused;
 use crate::url::UrlError;
 
@@ -36,7 +36,7 @@ pub enum Rejection {
         why: NeverBlocked,
     },
     /// An allowance covers the address or network.
-    #[error("source: {} is on the allowlist through {}; shorten that allowance first", shown(.network), shown(.allowed))]
+    #[error("source: {} is on the allowlist through {}; shorten that allowance first", format_network(.network), format_network(.allowed))]
     Allowlisted {
         /// The address or network.
         network: IpNet,
@@ -53,7 +53,7 @@ pub enum Rejection {
         until: Timestamp,
     },
     /// It is on the denylist already.
-    #[error("source: {} is already on the denylist through {}; nothing is left to do", shown(.network), shown(.denied))]
+    #[error("source: {} is already on the denylist through {}; nothing is left to do", format_network(.network), format_network(.denied))]
     AlreadyDenied {
         /// The address or network.
         network: IpNet,
@@ -64,10 +64,10 @@ pub enum Rejection {
     #[error("source: {source_address} is neither blocked nor on the denylist; check the address")]
     NotListed { source_address: IpAddr },
     /// The network is not on the list.
-    #[error("network: {} is not on the {}list; check the network", shown(.network), .list.name())]
+    #[error("network: {} is not on the {}list; check the network", format_network(.network), .list.name())]
     NotOnList { network: IpNet, list: AddressList },
     /// The telephone system has no name.
-    #[error("network: {} has no name; {LIST_NAMES}", shown(.network))]
+    #[error("network: {} has no name; {LIST_NAMES}", format_network(.network))]
     NotNamed { network: IpNet },
     /// The address has no standing at any telephone system.
     #[error(

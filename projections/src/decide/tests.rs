@@ -58,7 +58,7 @@ fn attack(last: u8, evidence: Evidence) -> CommandBody {
     }))
 }
 
-fn take(model: &mut Model, number: u8, body: CommandBody) -> Result<Vec<Event>, Rejection> {
+fn submit(model: &mut Model, number: u8, body: CommandBody) -> Result<Vec<Event>, Rejection> {
     let command = command(number, body);
     let now = command
         .observed_at
@@ -75,14 +75,14 @@ fn take(model: &mut Model, number: u8, body: CommandBody) -> Result<Vec<Event>, 
 fn a_full_table_accepts_only_proven_attackers() {
     let mut model = Model::default();
     model.addresses.blocks = BlockTable::with_limit(2);
-    take(&mut model, 1, attack(1, Evidence::Unproven)).unwrap();
-    take(&mut model, 2, attack(2, Evidence::Proven)).unwrap();
-    let flood = take(&mut model, 3, attack(3, Evidence::Unproven)).unwrap();
+    submit(&mut model, 1, attack(1, Evidence::Unproven)).unwrap();
+    submit(&mut model, 2, attack(2, Evidence::Proven)).unwrap();
+    let flood = submit(&mut model, 3, attack(3, Evidence::Unproven)).unwrap();
     assert_eq!(flood.len(), 1, "only written down: {flood:?}");
-    take(&mut model, 4, attack(4, Evidence::Proven)).unwrap();
+    submit(&mut model, 4, attack(4, Evidence::Proven)).unwrap();
     assert!(!model.drops(source(1)) && model.drops(source(2)) && model.drops(source(4)));
     assert_eq!(model.overflows().blocks_evicted, 1);
-    let proven = take(&mut model, 5, attack(5, Evidence::Proven)).unwrap();
+    let proven = submit(&mut model, 5, attack(5, Evidence::Proven)).unwrap();
     assert_eq!(
         proven.len(),
         1,
@@ -94,7 +94,7 @@ fn a_full_table_accepts_only_proven_attackers() {
         note: Text::default(),
     };
     assert_eq!(
-        take(&mut model, 6, by_hand),
+        submit(&mut model, 6, by_hand),
         Err(Rejection::ListFull {
             list: "blocks",
             limit: 2
@@ -106,8 +106,8 @@ fn a_full_table_accepts_only_proven_attackers() {
 fn blocks_of_one_batch_do_not_replace_each_other() {
     let mut model = Model::default();
     model.addresses.blocks = BlockTable::with_limit(3);
-    take(&mut model, 1, attack(1, Evidence::Proven)).unwrap();
-    take(&mut model, 2, attack(2, Evidence::Unproven)).unwrap();
+    submit(&mut model, 1, attack(1, Evidence::Proven)).unwrap();
+    submit(&mut model, 2, attack(2, Evidence::Unproven)).unwrap();
     let item = |last| BlockItem {
         source: source(last),
         seconds: Some(60),
@@ -118,7 +118,7 @@ fn blocks_of_one_batch_do_not_replace_each_other() {
         list: "blocks",
         limit: 3,
     });
-    let refused = take(&mut model, 3, batch([3, 4, 5].map(item).to_vec()));
+    let refused = submit(&mut model, 3, batch([3, 4, 5].map(item).to_vec()));
     assert_eq!(
         refused,
         Err(Rejection::InBatch {
@@ -126,7 +126,7 @@ fn blocks_of_one_batch_do_not_replace_each_other() {
             why: full
         })
     );
-    take(&mut model, 4, batch([3, 4].map(item).to_vec())).unwrap();
+    submit(&mut model, 4, batch([3, 4].map(item).to_vec())).unwrap();
     assert!(
         [1, 3, 4].into_iter().all(|last| model.drops(source(last))),
         "of them only the soft block made room"
@@ -140,7 +140,7 @@ fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
     let mut model = Model::default();
     model.settings.block_threshold = 1;
     model.settings.block_seconds = vec![60];
-    take(&mut model, 1, attack(1, Evidence::Proven)).unwrap();
+    submit(&mut model, 1, attack(1, Evidence::Proven)).unwrap();
     model.addresses.blocks.release(source(1));
     let denied = |number: u32| IpNet::from(IpAddr::from((0x0b00_0000 + number).to_be_bytes()));
     let last = BlockReason::Manual {
@@ -162,7 +162,7 @@ fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
             at,
         );
     }
-    let events = take(&mut model, 2, attack(1, Evidence::Proven)).unwrap();
+    let events = submit(&mut model, 2, attack(1, Evidence::Proven)).unwrap();
     assert!(
         matches!(
             events.last(),
@@ -178,7 +178,7 @@ fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
         note: Text::default(),
     };
     let items = vec![item(IpNet::from(source(9))), item(denied(0))];
-    take(
+    submit(
         &mut model,
         3,
         CommandBody::ListNetworks {
@@ -214,7 +214,7 @@ fn a_report_of_too_many_auth_failures_is_cut_and_expiry_goes_in_steps() {
             deltas: range.map(delta).collect(),
         }))
     };
-    let events = take(&mut model, 1, report(0..600)).unwrap();
+    let events = submit(&mut model, 1, report(0..600)).unwrap();
     let Some(Event::Attack(AttackEvent::AuthFailuresCounted(counted))) = events.first() else {
         panic!("the fact comes first");
     };
@@ -224,7 +224,7 @@ fn a_report_of_too_many_auth_failures_is_cut_and_expiry_goes_in_steps() {
         1 + AuthFailuresCounted::MAX_DELTAS,
         "and a block for each"
     );
-    take(&mut model, 2, report(1_000..1_100)).unwrap();
+    submit(&mut model, 2, report(1_000..1_100)).unwrap();
     let far = Timestamp::from_seconds(1_000_000);
     let expire = |model: &Model| decide(model, &command(9, CommandBody::ExpireBlocks), far);
     let Ok(Decision::Events(first)) = expire(&model) else {
@@ -296,14 +296,14 @@ fn a_cluster_has_as_many_hosts_as_its_configuration_may_name() {
         peer: None,
     };
     for number in 1..=MAX_MEMBERS {
-        take(&mut model, number as u8, enrol(number)).unwrap();
+        submit(&mut model, number as u8, enrol(number)).unwrap();
     }
     let full = Rejection::ListFull {
         list: "hosts",
         limit: MAX_MEMBERS,
     };
-    assert_eq!(take(&mut model, 40, enrol(MAX_MEMBERS + 1)), Err(full));
-    take(
+    assert_eq!(submit(&mut model, 40, enrol(MAX_MEMBERS + 1)), Err(full));
+    submit(
         &mut model,
         41,
         CommandBody::RemoveHost {
@@ -311,7 +311,7 @@ fn a_cluster_has_as_many_hosts_as_its_configuration_may_name() {
         },
     )
     .unwrap();
-    take(&mut model, 42, enrol(MAX_MEMBERS + 1)).unwrap();
+    submit(&mut model, 42, enrol(MAX_MEMBERS + 1)).unwrap();
 }
 
 #[test]
@@ -325,7 +325,7 @@ fn a_loss_of_unknown_size_is_recorded() {
         addresses: vec![source(250)],
         peer: None,
     };
-    take(&mut model, 1, enrolled).unwrap();
+    submit(&mut model, 1, enrolled).unwrap();
     let lost = |from, to| {
         let from = OriginSequence::new(from);
         let to = OriginSequence::new(to);
@@ -336,9 +336,9 @@ fn a_loss_of_unknown_size_is_recorded() {
             count: 0,
         })
     };
-    assert_eq!(take(&mut model, 2, lost(3, 7)).unwrap().len(), 1);
+    assert_eq!(submit(&mut model, 2, lost(3, 7)).unwrap().len(), 1);
     assert!(
-        take(&mut model, 3, lost(9, 8)).is_err(),
+        submit(&mut model, 3, lost(9, 8)).is_err(),
         "a range that ends before it begins"
     );
 }
@@ -350,7 +350,7 @@ fn soft_block_of(model: &mut Model, number: u8, rule: Rule) -> u64 {
         panic!("not an attack");
     };
     let body = CommandBody::Observe(AttackEvent::Observed(AttackObserved { rule, ..observed }));
-    let events = take(model, number, body).unwrap();
+    let events = submit(model, number, body).unwrap();
     let Some(Event::Denylist(DenylistEvent::AddressBlocked(blocked))) = events.last() else {
         panic!("{events:?}");
     };

@@ -25,10 +25,10 @@ pub const SHORTEST_V6: u8 = 24;
 /// One feed's networks may cover at most a 32nd of an address family; this is that fraction as a
 /// shift. The largest lists of hijacked networks cover a 200th of IPv4, so more is a mistake or
 /// sabotage.
-const MOST_HELD: u32 = 5;
+const MAX_COVERAGE_SHIFT: u32 = 5;
 /// The maximum number of networks before duplicates are removed: a range may become several
 /// hundred.
-const MOST_UNSETTLED: usize = 1 << 20;
+const MAX_NETWORKS_BEFORE_DEDUP: usize = 1 << 20;
 
 /// IPv4 addresses without an owner on the Internet: private, shared, special. Documentation
 /// networks are not listed, because no traffic comes from them.
@@ -123,7 +123,7 @@ impl Pages {
         let summary = lists::read(file, wanted, &mut |line, found| {
             let FeedEntries { v4, v6, networks } = &self.named;
             is_too_long |=
-                networks.len() > MOST_UNSETTLED || v4.len() + v6.len() > MOST_UNSETTLED * 4;
+                networks.len() > MAX_NETWORKS_BEFORE_DEDUP || v4.len() + v6.len() > MAX_NETWORKS_BEFORE_DEDUP * 4;
             match found {
                 _ if is_too_long => {}
                 Ok(entry) if has_ended(&entry, now) => self.leave_out(line, None, "it has ended"),
@@ -252,7 +252,7 @@ impl FeedEntries {
     }
 
     /// The entry for an address, if there is one.
-    pub fn naming(&self, address: IpAddr) -> Option<IpNet> {
+    pub fn entry_for(&self, address: IpAddr) -> Option<IpNet> {
         let address = address.to_canonical();
         let is_listed_singly = match address {
             IpAddr::V4(address) => self.v4.binary_search(&address.to_bits()).is_ok(),
@@ -334,7 +334,7 @@ impl FeedEntries {
         };
         let v4 = covered_addresses(32, |network| matches!(network, IpNet::V4(_)));
         let v6 = covered_addresses(128, |network| matches!(network, IpNet::V6(_)));
-        v4 > (1_u128 << (32 - MOST_HELD)) || v6 > (1_u128 << (125 - MOST_HELD))
+        v4 > (1_u128 << (32 - MAX_COVERAGE_SHIFT)) || v6 > (1_u128 << (125 - MAX_COVERAGE_SHIFT))
     }
 }
 
@@ -469,7 +469,7 @@ mod tests {
         .named;
         let naming = |address: &str| {
             named
-                .naming(address.parse().unwrap())
+                .entry_for(address.parse().unwrap())
                 .map(|network| network.to_string())
         };
         assert_eq!(naming("192.0.2.255"), Some("192.0.2.0/24".to_owned()));
@@ -507,7 +507,7 @@ mod tests {
                 let is_named = networks.iter().any(|(last, length)| {
                     IpNet::new([198, 51, 100, *last].into(), *length).unwrap().contains(&address)
                 });
-                prop_assert_eq!(named.naming(address).is_some(), is_named);
+                prop_assert_eq!(named.entry_for(address).is_some(), is_named);
                 let IpAddr::V4(v4) = address else { unreachable!() };
                 let times = named.networks.iter().filter(|network| network.contains(&address)).count()
                     + named.v4.iter().filter(|held| **held == v4.to_bits()).count();

@@ -14,7 +14,7 @@ pub const KEY: &str = "{key}";
 const HOUR: Duration = Duration::from_secs(3_600);
 /// Providers that allow fewer fetches than one an hour. AbuseIPDB's free plan has five a day, which
 /// leaves one for a refresh.
-const SLOWER: [(&str, Duration); 1] = [("abuseipdb.com", Duration::from_secs(6 * 3_600))];
+const SLOW_PROVIDERS: [(&str, Duration); 1] = [("abuseipdb.com", Duration::from_secs(6 * 3_600))];
 /// The longest `Retry-After` that is followed, so that a mistaken one cannot disable a feed.
 const LONGEST_WAIT: Duration = Duration::from_secs(7 * 86_400);
 /// The text that precedes the requested time in the reason of a failure. That reason is in the log,
@@ -35,7 +35,7 @@ pub fn least_pause(url: &str) -> Option<Duration> {
             .is_some_and(|front| front.is_empty() || front.ends_with('.'))
     };
     (!is_own).then(|| {
-        SLOWER
+        SLOW_PROVIDERS
             .iter()
             .find(|(domain, _)| is_in_domain(domain))
             .map_or(HOUR, |(_, pause)| *pause)

@@ -204,7 +204,7 @@ mod tests {
             let dropped = union(feeds.iter(), quorum);
             for last in 0..=255_u8 {
                 let address = IpAddr::from([198, 51, 100, last]);
-                let naming = feeds.iter().filter(|feed| feed.naming(address).is_some()).count();
+                let naming = feeds.iter().filter(|feed| feed.entry_for(address).is_some()).count();
                 prop_assert_eq!(dropped.holds(address), quorum <= naming, "{} is named by {}", address, naming);
                 let number = number(address);
                 let spans = dropped.spans_v4.iter().filter(|span| (span.first..=span.last).contains(&number)).count();

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use super::columns::MOST_COLUMNS;
+use super::columns::MAX_COLUMNS;
 use super::words::{head, offset};
 
 /// The maximum number of bytes of a quoted cell. A quote that is not closed by then is part of the
@@ -31,7 +31,7 @@ impl Cut {
             .split(gap)
             .map(str::trim)
             .filter(|name| !name.is_empty())
-            .take(MOST_COLUMNS);
+            .take(MAX_COLUMNS);
         Self::Aligned(names.map(|name| span(line, name)).collect())
     }
 
@@ -45,7 +45,7 @@ impl Cut {
                 Self::At(separator) => separated(unread, *separator),
                 Self::Spaces => (
                     line.split_whitespace()
-                        .take(MOST_COLUMNS)
+                        .take(MAX_COLUMNS)
                         .map(Cow::from)
                         .collect(),
                     remainder,
@@ -68,7 +68,7 @@ fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
                 rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
             (cell.trim().into(), remainder)
         });
-        if row.len() < MOST_COLUMNS {
+        if row.len() < MAX_COLUMNS {
             row.push(cell);
         }
         match remainder.strip_prefix(separator) {

@@ -11,7 +11,7 @@ use super::words::{head, quoted};
 use super::{End, Unreadable};
 
 /// The maximum number of columns that are read.
-pub(super) const MOST_COLUMNS: usize = 64;
+pub(super) const MAX_COLUMNS: usize = 64;
 
 // Names are compared in lower case, with letters and digits only. `*` stands for any text.
 const DESTINATION: &str = "dst* dest* *destination* *target* *ziel* *victim* *server* local* gateway* pbx* \
@@ -66,7 +66,7 @@ impl Role {
             .chars()
             .filter(|c| c.is_alphanumeric())
             .collect();
-        let name_matches = |patterns: &str| patterns.split(' ').any(|pattern| fits(&name, pattern));
+        let name_matches = |patterns: &str| patterns.split(' ').any(|pattern| matches_pattern(&name, pattern));
         let by_name = |roles: &[(&str, Self)]| {
             roles
                 .iter()
@@ -115,7 +115,7 @@ impl Role {
     }
 }
 
-fn fits(name: &str, pattern: &str) -> bool {
+fn matches_pattern(name: &str, pattern: &str) -> bool {
     let word = pattern.trim_matches('*');
     match (pattern.starts_with('*'), pattern.ends_with('*')) {
         (true, true) => name.contains(word),
@@ -192,7 +192,7 @@ impl Columns {
                 name(first)
             )));
         }
-        columns.settle_range(names, rows);
+        columns.classify_from_to_columns(names, rows);
         columns.addresses = columns.best_addresses(names);
         let has_clear_purpose = |(column, verdict): &(usize, Option<Verdict>)| {
             verdict.is_some() || name(*column).contains("v4") || name(*column).contains("v6")
@@ -250,7 +250,7 @@ impl Columns {
     }
 
     /// Decides whether `From` and `To` are the ends of ranges, or sources and destinations.
-    fn settle_range(&mut self, names: &[Cow<'_, str>], rows: &[Row<'_>]) {
+    fn classify_from_to_columns(&mut self, names: &[Cow<'_, str>], rows: &[Row<'_>]) {
         let range = |row: &Row<'_>, (first, last): (usize, usize)| {
             Some(AddressRange::new(
                 address(row.get(first)?)?,

@@ -28,7 +28,7 @@ const NOT_TEXT: [(&[u8], &str); 8] = [
     ),
 ];
 /// The number of characters at the start of a file that are checked for control characters.
-const PROBE: usize = 512;
+const BINARY_PROBE_CHARACTERS: usize = 512;
 
 /// The text of a file. Invalid bytes are tolerated: they are usually in notes, and the addresses
 /// beside them are still wanted.
@@ -38,7 +38,7 @@ pub(super) fn text(file: &[u8]) -> Result<Decoded<'_>, Unreadable> {
     }
     let mut decoded = user_text::decode(file);
     let is_binary = |character: &char| matches!(character, '\u{1}'..='\u{8}' | '\u{e}'..='\u{19}');
-    if decoded.text.chars().take(PROBE).filter(is_binary).count() > PROBE / 32 {
+    if decoded.text.chars().take(BINARY_PROBE_CHARACTERS).filter(is_binary).count() > BINARY_PROBE_CHARACTERS / 32 {
         return Err(Unreadable::NotText(
             "not text; save the list as text, CSV or JSON, in UTF-8",
         ));

@@ -2,9 +2,9 @@
 
 use super::End;
 use super::range::AddressRange;
-use super::sink::{Facts, PORTS, Sink};
+use super::sink::{Facts, PORTS_REMARK, Sink};
 use super::verdict::Verdict;
-use super::words::{MOST_WORDS, content, split, unquoted, value};
+use super::words::{MAX_WORDS, content, split, unquoted, value};
 
 pub(super) fn is_line(line: &str) -> bool {
     let is_type = |word: &&str| word.starts_with("hash:") || word.starts_with("bitmap:");
@@ -48,7 +48,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
 fn command(line: &str) -> Vec<&str> {
     let is_command_prefix = |word: &&str| matches!(*word, "sudo" | "ipset" | "-exist" | "-!");
     split(line, "")
-        .take(MOST_WORDS)
+        .take(MAX_WORDS)
         .filter(|word| !is_command_prefix(word))
         .collect()
 }
@@ -56,7 +56,7 @@ fn command(line: &str) -> Vec<&str> {
 fn member(word: &str, options: &[&str], set: Option<&str>, sink: &mut Sink<'_>) {
     let source = word.split(',').next().unwrap_or(word);
     if source != word {
-        sink.remark(PORTS);
+        sink.remark(PORTS_REMARK);
     }
     let facts = Facts {
         end: value(options, &["timeout"])

@@ -1,9 +1,9 @@
 //! `iptables-save`, `iptables -S`, `iptables -L -n`, and scripts of such rules.
 
 use super::range::AddressRange;
-use super::sink::{Facts, PORTS, Sink, Skip};
+use super::sink::{Facts, PORTS_REMARK, Sink, Skip};
 use super::verdict::Verdict;
-use super::words::{MOST_WORDS, content, split, unquoted, value};
+use super::words::{MAX_WORDS, content, split, unquoted, value};
 
 const CHAIN: [&str; 4] = ["-A", "-I", "--append", "--insert"];
 const SOURCE: [&str; 4] = ["-s", "--source", "--src", "--src-range"];
@@ -11,7 +11,7 @@ const DESTINATION: [&str; 4] = ["-d", "--destination", "--dst", "--dst-range"];
 const ANYWHERE: [&str; 3] = ["anywhere", "0.0.0.0/0", "::/0"];
 
 pub(super) fn is_line(line: &str) -> bool {
-    let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+    let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
     let is_rule = value(&words, &CHAIN).is_some() && value(&words, &["-j", "--jump"]).is_some();
     is_rule || line == "*filter" || (line.starts_with("Chain ") && line.ends_with(')'))
 }
@@ -21,7 +21,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     let mut chain = "";
     let mut target = None;
     for line in content(text) {
-        let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+        let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
         if let ["Chain", name, ..] = words.as_slice() {
             chain = name;
         } else if words.ends_with(&["source", "destination"]) {
@@ -55,7 +55,7 @@ fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
         (Some(chain), target) => verdict(chain, target.unwrap_or_default()),
     };
     if value(words, &["-p", "--dport", "--dports", "-d"]).is_some() {
-        sink.remark(PORTS);
+        sink.remark(PORTS_REMARK);
     }
     let facts = Facts {
         verdict: Some(verdict),
@@ -94,7 +94,7 @@ fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
         (false, _) if source.starts_with('!') => sink.skip(line, Skip::Excepted),
         (false, is_anywhere) => {
             if !is_anywhere || line.contains("dpt") {
-                sink.remark(PORTS);
+                sink.remark(PORTS_REMARK);
             }
             sink.word(
                 line,

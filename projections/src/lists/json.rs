@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::cell::LazyCell;
 
-use super::columns::{Columns, MOST_COLUMNS, Role};
+use super::columns::{Columns, MAX_COLUMNS, Role};
 use super::json_value::{Value, values};
 use super::range::AddressRange;
 use super::sink::{Facts, Sink};
@@ -21,9 +21,9 @@ const PROVIDERS: [(&str, &str); 5] = [
 ];
 const FAIL2BAN: &str = "fail2ban's bans";
 /// Generic keys for a list, which do not name a set.
-const LISTS: &str = "data items results entries list new";
+const GENERIC_LIST_KEYS: &str = "data items results entries list new";
 /// Members that describe a list, and are not part of it.
-const ABOUT: &str = "meta metadata links";
+const METADATA_KEYS: &str = "meta metadata links";
 
 /// Whether a text begins like JSON. `[2001:db8::7]:5060`, `[ 1] …` and `[blocked]` do not.
 pub(super) fn is_start(head: &str) -> bool {
@@ -148,13 +148,13 @@ impl Reader<'_, '_> {
                 .next()
                 .is_some_and(|item| is_entry(item) || is_record(item))
                 && (!*has_own_address
-                    || is_among(&name, LISTS)
+                    || is_among(&name, GENERIC_LIST_KEYS)
                     || Verdict::of_name(&name).is_some())
         };
         if !object.members().any(is_list) && self.record(object, facts)? {
             return Ok(());
         }
-        for (name, value) in object.members().filter(|(name, _)| !is_among(name, ABOUT)) {
+        for (name, value) in object.members().filter(|(name, _)| !is_among(name, METADATA_KEYS)) {
             if let Some(range) = AddressRange::parse(&name) {
                 let verdict = value
                     .text()
@@ -170,7 +170,7 @@ impl Reader<'_, '_> {
                     },
                 );
             } else if value.text().is_none() {
-                self.value(value, &within(&name, facts))?;
+                self.value(value, &facts_under_key(&name, facts))?;
             }
         }
         Ok(())
@@ -181,7 +181,7 @@ impl Reader<'_, '_> {
         let scalar_members = object
             .members()
             .filter_map(|(name, value)| Some((name, value.text()?)));
-        let (names, row): (Vec<_>, Vec<_>) = scalar_members.take(MOST_COLUMNS).unzip();
+        let (names, row): (Vec<_>, Vec<_>) = scalar_members.take(MAX_COLUMNS).unzip();
         let key = |(name, cell): (&Cow<'_, str>, &Cow<'_, str>)| {
             (name.to_string(), AddressRange::parse(cell).is_some())
         };
@@ -225,9 +225,9 @@ fn is_address_key(name: &str) -> bool {
 
 /// The facts for the values under a key. `allow` or the name of a jail names a set; `data` does
 /// not.
-fn within<'a>(name: &'a str, facts: &Facts<'a>) -> Facts<'a> {
+fn facts_under_key<'a>(name: &'a str, facts: &Facts<'a>) -> Facts<'a> {
     let role = Role::of(name, true);
-    let is_generic = is_among(name, LISTS) || matches!(role, Role::Address(0..=3));
+    let is_generic = is_among(name, GENERIC_LIST_KEYS) || matches!(role, Role::Address(0..=3));
     let verdict = if facts.verdict.is_none() && role == Role::Destination {
         Some(Verdict::Destination)
     } else {

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 /// Maximum nesting. Each level reads its part of the file again.
-const DEEPEST: usize = 16;
+const MAX_DEPTH: usize = 16;
 
 /// The text of one value, with balanced brackets.
 #[derive(Debug, Clone, Copy)]
@@ -50,7 +50,7 @@ fn length(text: &str) -> Option<usize> {
             (Some(mark), _) if byte == mark => quote = None,
             (Some(_), _) => {}
             (None, b'"' | b'\'') => quote = Some(byte),
-            (None, b'{' | b'[') if expected_closers.len() == DEEPEST => return None,
+            (None, b'{' | b'[') if expected_closers.len() == MAX_DEPTH => return None,
             (None, b'{') => expected_closers.push(b'}'),
             (None, b'[') => expected_closers.push(b']'),
             (None, b'}' | b']') => drop(expected_closers.pop().filter(|wanted| *wanted == byte)?),

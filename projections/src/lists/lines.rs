@@ -18,15 +18,15 @@ use super::sink::{Facts, Sink, Skip};
 use super::table::is_rule;
 use super::time::is_time;
 use super::verdict::{Verdict, is_among};
-use super::words::{MOST_WORDS, before, behind, content};
+use super::words::{MAX_WORDS, before, behind, content};
 
 const SEPARATORS: &str = ",;|\"'`[]{}()<>=";
 /// A line with more words than this before its address counts as a sentence, such as a log line.
-const MOST_IN_FRONT: usize = 4;
+const MAX_WORDS_IN_FRONT: usize = 4;
 
 /// The meaning of a second column, inferred from the first lines.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Second {
+enum SecondColumn {
     /// An address in the second column ends a range.
     Last,
     /// An address in the second column is another entry.
@@ -86,7 +86,7 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
             sink.unread(line, line);
         }
     }
-    if second == Second::Last {
+    if second == SecondColumn::Last {
         "text with ranges"
     } else {
         "plain text"
@@ -132,7 +132,7 @@ fn first_range(text: &str) -> Option<(&str, AddressRange)> {
     Some((word, range?))
 }
 
-fn second_column(head: &str) -> Second {
+fn second_column(head: &str) -> SecondColumn {
     let mut pairs = Vec::new();
     let mut lengths = 0;
     let mut lines = 0;
@@ -163,13 +163,13 @@ fn second_column(head: &str) -> Second {
             .iter()
             .all(|range| range.is_some_and(AddressRange::is_near));
     if !has_list && (is_aligned || are_near) {
-        Second::Last
+        SecondColumn::Last
     } else if has_list || (lines == 1 && pairs.len() == 1) {
-        Second::Entry
+        SecondColumn::Entry
     } else if lengths > 0 && lengths == lines {
-        Second::Length
+        SecondColumn::Length
     } else {
-        Second::Unknown
+        SecondColumn::Unknown
     }
 }
 
@@ -177,7 +177,7 @@ fn second_column(head: &str) -> Second {
 struct Line<'a> {
     text: &'a str,
     word: &'a str,
-    second: Second,
+    second: SecondColumn,
 }
 
 impl<'a> Line<'a> {
@@ -204,10 +204,10 @@ impl<'a> Line<'a> {
             sink.range(self.word, range, facts.clone());
             return words(rest).for_each(|word| sink.word(word, word, facts.clone()));
         }
-        if words(rest).take(MOST_WORDS).any(is_range) {
+        if words(rest).take(MAX_WORDS).any(is_range) {
             sink.remark("some lines have further addresses; only the first of each is read");
         }
-        let mut cells = self.text.split([',', ';', '\t']).take(MOST_WORDS);
+        let mut cells = self.text.split([',', ';', '\t']).take(MAX_WORDS);
         if cells.any(|cell| is_time(cell.trim_matches(['"', ' '])))
             || words(rest).take(4).any(is_time)
         {
@@ -227,7 +227,7 @@ impl<'a> Line<'a> {
     fn may_be_two(&self, range: AddressRange, rest: &str) -> bool {
         let is_rule = words(before(self.text, self.word)).next().is_some();
         let are_networks = range.single().is_none() && rest.contains('/');
-        !is_rule && (self.second == Second::Entry || are_networks)
+        !is_rule && (self.second == SecondColumn::Entry || are_networks)
     }
 
     /// Combines an address with the mask or range end that follows it. Also returns the last word
@@ -254,7 +254,7 @@ impl<'a> Line<'a> {
         if next == "/" || is_among(next, "netmask mask") {
             return Ok((with_length(first, third).ok_or(Skip::NoRange)?, third));
         }
-        if next.starts_with('/') && !next.starts_with("//") || self.second == Second::Length {
+        if next.starts_with('/') && !next.starts_with("//") || self.second == SecondColumn::Length {
             return Ok((
                 with_length(first, next.trim_start_matches('/')).ok_or(Skip::NoRange)?,
                 next,
@@ -267,8 +267,8 @@ impl<'a> Line<'a> {
             return Ok((network, next));
         }
         match (self.second, AddressRange::new(first, second)) {
-            (Second::Last, pair) => Ok((pair.ok_or(Skip::NoRange)?, next)),
-            (Second::Entry, _) if third.is_empty() || AddressRange::parse(third).is_some() => {
+            (SecondColumn::Last, pair) => Ok((pair.ok_or(Skip::NoRange)?, next)),
+            (SecondColumn::Entry, _) if third.is_empty() || AddressRange::parse(third).is_some() => {
                 Ok((range, self.word))
             }
             (_, Some(pair)) if pair.is_aligned() => Ok((pair, next)),
@@ -281,7 +281,7 @@ impl<'a> Line<'a> {
     /// counts, so that a note cannot change the verdict.
     fn verdict(&self, range: AddressRange, rest: &str) -> Result<Option<Verdict>, Skip> {
         let front = before(self.text, self.word);
-        let in_front: Vec<&str> = words(front).take(MOST_WORDS).collect();
+        let in_front: Vec<&str> = words(front).take(MAX_WORDS).collect();
         if !front.contains(char::is_alphabetic) {
             let cell = rest
                 .split([',', '\t'])
@@ -328,12 +328,12 @@ impl<'a> Line<'a> {
         let actions = in_front
             .iter()
             .copied()
-            .chain(words(rest).take(MOST_WORDS))
+            .chain(words(rest).take(MAX_WORDS))
             .filter_map(Verdict::of_action);
         let verdict = { actions }
             .find(|verdict| *verdict != Verdict::Neither)
             .or(is_preceded_by("limit log").then_some(Verdict::Neither));
-        let is_prose = front.split_whitespace().count() > MOST_IN_FRONT
+        let is_prose = front.split_whitespace().count() > MAX_WORDS_IN_FRONT
             || is_preceded_by("from by on at for is");
         if verdict.is_none()
             && is_prose

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use super::End;
-use super::sink::{Facts, PORTS, Sink, Skip};
+use super::sink::{Facts, PORTS_REMARK, Sink, Skip};
 use super::verdict::Verdict;
-use super::words::{MOST_WORDS, begins_with_range, joined, split, unquoted};
+use super::words::{MAX_WORDS, begins_with_range, joined, split, unquoted};
 
 pub(super) fn is_line(line: &str) -> bool {
     let starts = [
@@ -47,7 +47,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             verdict: verdict.or(above.verdict),
             ..above
         };
-        let words: Vec<&str> = split(rest, "{};").take(MOST_WORDS).collect();
+        let words: Vec<&str> = split(rest, "{};").take(MAX_WORDS).collect();
         if rest.contains('=') {
             properties(record, &words, facts, sink);
         } else if let ([list, address, times @ ..], true) = (words.as_slice(), is_row) {
@@ -154,7 +154,7 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
         Some(source) if source.starts_with('!') => sink.skip(at, Skip::Excepted),
         Some(source) => {
             if property("dst-port").or(property("dst-address")).is_some() {
-                sink.remark(PORTS);
+                sink.remark(PORTS_REMARK);
             }
             let action = Verdict::of_action(property("action").as_deref().unwrap_or("accept"));
             let verdict = verdict.or(action).or(Some(Verdict::Neither));

@@ -8,24 +8,24 @@ use std::collections::BTreeMap;
 
 use super::End;
 use super::json_value::Value;
-use super::sink::{Facts, PORTS, Sink};
+use super::sink::{Facts, PORTS_REMARK, Sink};
 use super::verdict::Verdict;
 use super::words::{behind, head, offset, split, unquoted, value};
 
 /// The maximum number of sets whose rules are remembered. Real rule sets have some dozens.
-const MOST_SETS: usize = 4_096;
+const MAX_SETS: usize = 4_096;
 /// The maximum number of words in an element: an address with its timeout, counter and comment.
-const MOST_OPTIONS: usize = 32;
+const MAX_ELEMENT_WORDS: usize = 32;
 const SIGNS: &str = "{},";
 const BLOCKS: [&str; 4] = ["table", "set", "map", "chain"];
 
 /// What the rules do with each set.
 #[derive(Default)]
-struct Uses(BTreeMap<String, Verdict>);
+struct SetVerdicts(BTreeMap<String, Verdict>);
 
-impl Uses {
+impl SetVerdicts {
     fn add(&mut self, operand: &str, verdict: Verdict) {
-        if self.0.len() >= MOST_SETS {
+        if self.0.len() >= MAX_SETS {
             return;
         }
         let Some(set) = operand.strip_prefix(['@', '$']) else {
@@ -88,7 +88,7 @@ pub(super) fn is_line(line: &str) -> bool {
 }
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
-    let mut uses = Uses::default();
+    let mut uses = SetVerdicts::default();
     for (operand, facts) in statements(text).filter_map(rule) {
         uses.add(
             split(operand, SIGNS).next().unwrap_or_default(),
@@ -124,7 +124,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                     continue;
                 };
                 if statement.contains("dport") {
-                    sink.remark(PORTS);
+                    sink.remark(PORTS_REMARK);
                 }
                 match split(operand, SIGNS).next() {
                     Some("{") => {
@@ -198,7 +198,7 @@ fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
         .chain([","])
     {
         if word != "," {
-            if element.len() < MOST_OPTIONS {
+            if element.len() < MAX_ELEMENT_WORDS {
                 element.push(word);
             }
             continue;
@@ -230,7 +230,7 @@ fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
 
 /// Reads the array `nftables` of `nft -j`.
 pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
-    let mut uses = Uses::default();
+    let mut uses = SetVerdicts::default();
     for (operand, verdict) in objects
         .items()
         .filter_map(|object| json_rule(object.get("rule")?))

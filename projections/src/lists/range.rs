@@ -13,7 +13,7 @@ use ipnet::{IpNet, IpSubnets, Ipv4Subnets, Ipv6Subnets};
 use crate::address::canonical_network;
 
 /// The maximum number of bytes of a range: two IPv6 addresses and a word before them.
-const LONGEST: usize = 128;
+const MAX_RANGE_BYTES: usize = 128;
 /// The hyphen, and the dashes with which word processors replace it.
 pub(super) const DASHES: [char; 4] = ['-', '\u{2013}', '\u{2014}', '\u{2212}'];
 
@@ -49,8 +49,8 @@ impl AddressRange {
 
     /// Parses a word or a cell.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let text = Some(text.trim()).filter(|text| text.len() <= LONGEST)?;
-        let read = |text: &str| whole(text).or_else(|| whole(without_scope(text)?));
+        let text = Some(text.trim()).filter(|text| text.len() <= MAX_RANGE_BYTES)?;
+        let read = |text: &str| parse_range(text).or_else(|| parse_range(without_scope(text)?));
         read(text).or_else(|| read(&full_width_to_ascii(text)?))
     }
 
@@ -102,7 +102,7 @@ impl AddressRange {
     }
 }
 
-fn whole(text: &str) -> Option<AddressRange> {
+fn parse_range(text: &str) -> Option<AddressRange> {
     if let Some(address) = address(text) {
         return AddressRange::new(address, address);
     }

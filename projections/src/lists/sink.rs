@@ -12,12 +12,12 @@ use super::words::{LONGEST_NOTE, begins_with_range, head, offset, quoted};
 use super::{End, Entry, Found, Summary, Unreadable, Wanted};
 
 /// The maximum number of sets that a remark names.
-const MOST_SETS: usize = 16;
+const MAX_SETS: usize = 16;
 /// The maximum number of remarks about one file.
-const MOST_REMARKS: usize = 8;
+const MAX_REMARKS: usize = 8;
 
 /// The remark for a rule that is narrower than an entry.
-pub(super) const PORTS: &str =
+pub(super) const PORTS_REMARK: &str =
     "some rules name a port or a destination; an entry counts for all of them";
 
 /// Why a line gives no entry.
@@ -133,7 +133,7 @@ impl<'a> Sink<'a> {
 
     /// Reports addresses.
     pub(super) fn range(&mut self, at: &str, range: AddressRange, facts: Facts<'_>) {
-        if let Some(skip) = self.objection(&facts) {
+        if let Some(skip) = self.reason_to_skip(&facts) {
             return self.skip(at, skip);
         }
         if matches!(facts.end, End::Local(_)) {
@@ -179,7 +179,7 @@ impl<'a> Sink<'a> {
 
     /// Adds a remark about an assumption, unless the summary already has it.
     pub(super) fn remark(&mut self, remark: &str) {
-        if self.remarks.len() < MOST_REMARKS
+        if self.remarks.len() < MAX_REMARKS
             && !self.remarks.iter().any(|existing| existing == remark)
         {
             self.remarks.push(remark.to_owned());
@@ -253,7 +253,7 @@ impl<'a> Sink<'a> {
         })
     }
 
-    fn objection(&mut self, facts: &Facts<'_>) -> Option<Skip> {
+    fn reason_to_skip(&mut self, facts: &Facts<'_>) -> Option<Skip> {
         let suggested = facts.set.and_then(|set| self.count(set));
         let wanted_verdict = match self.wanted.list {
             AddressList::Allow => Verdict::Allow,
@@ -287,7 +287,7 @@ impl<'a> Sink<'a> {
             return *suggested;
         }
         let suggested = Verdict::of_name(set);
-        if self.sets.len() < MOST_SETS {
+        if self.sets.len() < MAX_SETS {
             self.sets.insert(set.to_owned(), (1, suggested));
         }
         suggested

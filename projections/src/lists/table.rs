@@ -9,9 +9,9 @@ use super::time::is_time;
 use super::words::{begins_with_range, content, head, is_comment, offset};
 
 /// The number of rows that are searched for the header.
-const MOST_ABOVE: usize = 48;
+const MAX_HEADER_ROW: usize = 48;
 /// The number of rows from which the content of a column is inferred.
-const SAMPLE: usize = 1_000;
+const SAMPLE_ROWS: usize = 1_000;
 const SEPARATORS: [(char, &str); 5] = [
     (',', "CSV"),
     (';', "CSV with semicolons"),
@@ -83,7 +83,7 @@ pub(super) fn recognise(text: &str, may_be_aligned: bool) -> Result<Option<Table
 
 /// Columns below PowerShell's dashes, below names that are two spaces apart, or between spaces.
 fn aligned_cuts(text: &str) -> Vec<Cut> {
-    let lines = || text.lines().take(MOST_ABOVE).map(|line| head(line, 1_024));
+    let lines = || text.lines().take(MAX_HEADER_ROW).map(|line| head(line, 1_024));
     let dashes = lines()
         .find(|line| is_rule(line) && line.contains("- "))
         .map(|line| Cut::below(line, " "));
@@ -102,7 +102,7 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
     let rows: Vec<_> = cut
         .rows(text)
         .filter(|(line, _)| !is_rule(line))
-        .take(SAMPLE)
+        .take(SAMPLE_ROWS)
         .collect();
     let is_address = |cell: &str| AddressRange::parse(cell).is_some();
     let is_data = |(line, row): &(&str, Row<'_>)| {
@@ -116,7 +116,7 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
     let candidates =
         rows.iter()
             .enumerate()
-            .take(MOST_ABOVE)
+            .take(MAX_HEADER_ROW)
             .filter_map(|(row_index, (line, names))| {
                 let (_, first) = rows.get(*data_rows.iter().find(|row| row_index < **row)?)?;
                 let has_address =
@@ -193,7 +193,7 @@ fn unnamed(text: &str) -> Option<Table> {
                         .is_some()
             };
             let rows: Vec<_> = rows
-                .take(SAMPLE)
+                .take(SAMPLE_ROWS)
                 .map(|(_, row)| row)
                 .filter(is_entry)
                 .collect();
@@ -216,7 +216,7 @@ fn unnamed(text: &str) -> Option<Table> {
 fn fits(text: &str, cut: &Cut) -> bool {
     let mut rows = cut
         .rows(text)
-        .take(SAMPLE)
+        .take(SAMPLE_ROWS)
         .filter(|(line, _)| begins_with_range(line.trim()));
     // The last line may be cut off.
     rows.all(|(line, row)| {

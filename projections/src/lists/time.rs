@@ -9,7 +9,7 @@ use super::verdict::is_among;
 use super::words::quoted;
 
 /// The maximum number of bytes of a time.
-const LONGEST: usize = 64;
+const MAX_TIME_BYTES: usize = 64;
 const NEVER: &str = "never none null permanent forever indefinite unlimited - 0 -1 0s nie dauerhaft unbefristet immer";
 const MONTHS: [&str; 12] = [
     "jan", "feb", "mar mär", "apr", "may mai", "jun", "jul", "aug", "sep", "oct okt", "nov",
@@ -57,7 +57,7 @@ impl End {
         }
         let read = |order| {
             Some(text)
-                .filter(|text| text.len() <= LONGEST)
+                .filter(|text| text.len() <= MAX_TIME_BYTES)
                 .and_then(|text| moment(text, order))
         };
         let unreadable = |problem: &str| Self::Unreadable(format!("'{}' {problem}", quoted(text)));
@@ -96,7 +96,7 @@ pub(super) fn is_time(text: &str) -> bool {
 /// The order of day and month, if an unambiguous date such as `12/31/2026` shows it.
 pub(super) fn order_of<'a>(cells: impl Iterator<Item = &'a str>) -> Option<Order> {
     let mut proven = cells
-        .filter(|cell| cell.len() <= LONGEST)
+        .filter(|cell| cell.len() <= MAX_TIME_BYTES)
         .filter_map(|cell| {
             match (
                 moment(cell, Order::DayFirst),
@@ -223,7 +223,7 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
 /// negative one.
 fn duration(text: &str) -> Option<Duration> {
     let is_number = |character: char| character.is_ascii_digit() || ":.".contains(character);
-    if text.len() > LONGEST {
+    if text.len() > MAX_TIME_BYTES {
         return None;
     }
     let mut rest = text.trim_start_matches('-');

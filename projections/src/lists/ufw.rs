@@ -1,15 +1,15 @@
 //! `ufw status`, also `numbered` and `verbose`.
 
 use super::range::AddressRange;
-use super::sink::{Facts, PORTS, Sink, Skip};
+use super::sink::{Facts, PORTS_REMARK, Sink, Skip};
 use super::verdict::Verdict;
-use super::words::{MOST_WORDS, content, split};
+use super::words::{MAX_WORDS, content, split};
 
 const ACTIONS: [&str; 4] = ["ALLOW", "DENY", "REJECT", "LIMIT"];
 const DIRECTIONS: [&str; 3] = ["IN", "OUT", "FWD"];
 
 pub(super) fn is_line(line: &str) -> bool {
-    let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+    let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
     let mut from = words
         .iter()
         .skip(1)
@@ -24,7 +24,7 @@ pub(super) fn is_line(line: &str) -> bool {
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     for line in content(text) {
-        let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
+        let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
         let action_index = words.iter().position(|word| ACTIONS.contains(word));
         let Some((to, [action, from @ ..])) =
             action_index.and_then(|action_index| words.split_at_checked(action_index))
@@ -36,7 +36,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
         match source.filter(|source| *source != "Anywhere" && !source.starts_with("Anywhere/")) {
             Some(source) if !from.contains(&"OUT") && source.contains(['.', ':']) => {
                 if !to.contains(&"Anywhere") {
-                    sink.remark(PORTS);
+                    sink.remark(PORTS_REMARK);
                 }
                 let note = line.split_once('#').map(|(_, note)| note.trim().into());
                 let facts = Facts {

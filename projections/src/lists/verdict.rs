@@ -24,11 +24,11 @@ const ENDED: &str = "unban unbanned unblock unblocked disabled inactive expired 
     entsperrt freigegeben aufgehoben inaktiv abgelaufen";
 
 /// Beginnings of words in the names of sets, in the order in which they decide.
-const NAMED_ALLOW: &str = "allow white trust permit accept ignore exempt unban unblock noban noblock never \
+const ALLOW_NAME_PREFIXES: &str = "allow white trust permit accept ignore exempt unban unblock noban noblock never \
     erlaubt freigabe";
-const NAMED_DENY: &str =
+const DENY_NAME_PARTS: &str =
     "ban black block drop deny denied reject bad spam abus attack scan brute gesperrt sperr";
-const NAMED_OWN: &str = "friend admin office mgmt manage good safe trunk carrier partner customer support \
+const OWN_NAME_PREFIXES: &str = "friend admin office mgmt manage good safe trunk carrier partner customer support \
     monitoring local internal vpn";
 
 /// Whether `word` is in the space-separated list `words`.
@@ -67,9 +67,9 @@ impl Verdict {
                 .any(|known| words().any(|word| word.starts_with(known)))
         };
         let denies =
-            NAMED_DENY.split(' ').any(|known| name.contains(known)) || name.contains("f2b");
+            DENY_NAME_PARTS.split(' ').any(|known| name.contains(known)) || name.contains("f2b");
         let is_negated = words().any(|word| is_among(word, "no not dont"));
-        let allows = has_word_beginning_with(NAMED_ALLOW)
+        let allows = has_word_beginning_with(ALLOW_NAME_PREFIXES)
             || name.contains("whitelist")
             || name.contains("allowlist");
         match (allows, denies) {
@@ -77,7 +77,7 @@ impl Verdict {
             (true, _) => Some(Self::Allow),
             (false, true) if is_negated => Some(Self::Allow),
             (false, true) => Some(Self::Deny),
-            (false, false) => (has_word_beginning_with(NAMED_OWN)
+            (false, false) => (has_word_beginning_with(OWN_NAME_PREFIXES)
                 || words().any(|word| word == "lan"))
             .then_some(Self::Allow),
         }

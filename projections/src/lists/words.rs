@@ -5,12 +5,12 @@ use std::borrow::Cow;
 use super::range::AddressRange;
 
 /// The maximum number of words that are read of a rule. The longest real rules have some forty.
-pub(super) const MOST_WORDS: usize = 128;
+pub(super) const MAX_WORDS: usize = 128;
 /// The maximum number of bytes that are read of a note. Many addresses may share one note, and each
 /// must cost little.
 pub(super) const LONGEST_NOTE: usize = 2_048;
 /// The maximum number of characters of a file that a message quotes.
-const QUOTED: usize = 48;
+const MAX_QUOTED_CHARACTERS: usize = 48;
 
 /// At most this many bytes from the start of a text.
 pub(super) fn head(text: &str, bytes: usize) -> &str {
@@ -124,7 +124,7 @@ pub(super) fn unquoted(word: &str) -> Cow<'_, str> {
 
 /// The start of a text, safe to show in a message.
 pub(super) fn quoted(text: &str) -> String {
-    let start: String = text.trim().chars().take(QUOTED).collect();
+    let start: String = text.trim().chars().take(MAX_QUOTED_CHARACTERS).collect();
     let ellipsis = if start.len() < text.trim().len() {
         "…"
     } else {

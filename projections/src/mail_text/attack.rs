@@ -9,7 +9,7 @@ use log_format::event::{
 };
 
 use super::{RenderedMail, Writer, visible};
-use crate::address::shown;
+use crate::address::format_network;
 use crate::block_table::network_of;
 use crate::countries::country_name;
 use crate::decide::Server;
@@ -88,7 +88,7 @@ impl Writer<'_> {
             {
                 let action = format!(
                     "IP address {} is blocked permanently",
-                    shown(&denied.network)
+                    format_network(&denied.network)
                 );
                 let note =
                     format!("It had been blocked {blocks} times, and is on the denylist now");

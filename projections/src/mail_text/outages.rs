@@ -12,7 +12,7 @@ use crate::decide::OutageRecord;
 const MAX_ROWS: usize = 40;
 
 /// The period whose writes were lost in an outage, as text.
-fn lost(outage: &ServerOutage) -> Option<String> {
+fn lost_writes_text(outage: &ServerOutage) -> Option<String> {
     outage
         .lost_since
         .map(|since| format_seconds(outage.from.since(since).as_secs()))
@@ -149,7 +149,7 @@ impl Writer<'_> {
                 record.until.map_or("still down".to_owned(), |_| {
                     format_seconds(record.length(at).as_secs())
                 }),
-                lost(&record.outage).unwrap_or("none".to_owned()),
+                lost_writes_text(&record.outage).unwrap_or("none".to_owned()),
                 record
                     .phones
                     .as_ref()

@@ -66,7 +66,7 @@ impl Boot {
         });
     }
 
-    pub(super) fn answered(&mut self, site: &str, taken_over: Vec<ServerId>, now: Duration) {
+    pub(super) fn record_site_answer(&mut self, site: &str, taken_over: Vec<ServerId>, now: Duration) {
         if let Some(query) = self.sites.as_mut().and_then(|sites| sites.get_mut(site)) {
             *query = SiteQuery::Answered(now, taken_over);
         }
@@ -74,7 +74,7 @@ impl Boot {
 
     /// Whether an action has to wait. `is_confirmed` says whether a majority has confirmed the
     /// host's state.
-    pub(super) fn holds(
+    pub(super) fn must_wait(
         &mut self,
         planned: &PlannedAction,
         context: HostContext<'_>,

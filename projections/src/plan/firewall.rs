@@ -526,7 +526,7 @@ impl FirewallChange {
         self.addresses
             .insert(address, address_plan(model, address, now));
         let single = IpNet::from(address);
-        if model.addresses.denied.has_place(&single) {
+        if model.addresses.denied.has_entry(&single) {
             self.note_denied(single, model, now);
         }
     }

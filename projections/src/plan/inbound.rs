@@ -44,10 +44,10 @@ fn own_sip_ports(profile: &ServerSpec) -> Vec<PortRange> {
             ports.push(forward.to_ports());
         }
     }
-    unusual(ports)
+    without_usual_sip_ports(ports)
 }
 
-fn unusual(mut ports: Vec<PortRange>) -> Vec<PortRange> {
+fn without_usual_sip_ports(mut ports: Vec<PortRange>) -> Vec<PortRange> {
     let usual = with_usual_sip_ports([]);
     ports.retain(|range| {
         !usual
@@ -68,7 +68,7 @@ pub fn inbound(
     let mut proofs = BTreeMap::<IpAddr, Vec<KnownSourceState>>::new();
     if servers
         .iter()
-        .any(|server| server.profile.ports().names_phones())
+        .any(|server| server.profile.ports().has_rule_for_phones())
     {
         for pair in known_sources.filter(|pair| pair.accounts > 0) {
             proofs.entry(pair.system).or_default().push(pair);
@@ -77,7 +77,7 @@ pub fn inbound(
     let mut admitted = Vec::new();
     for server in servers {
         let mut phones = Vec::new();
-        if server.profile.ports().names_phones() {
+        if server.profile.ports().has_rule_for_phones() {
             let addresses = Vec::from_iter(
                 server
                     .profile
@@ -103,7 +103,7 @@ pub fn inbound(
     admitted.retain(|server| !server.sip_ports.is_empty() || !server.phones.is_empty());
     limit_phones(&mut admitted);
     Inbound {
-        sip_ports: unusual(sip_ports),
+        sip_ports: without_usual_sip_ports(sip_ports),
         servers: admitted,
     }
 }
@@ -245,6 +245,6 @@ mod tests {
             range(15_060, 15_060),
         ];
         assert_eq!(with_usual_sip_ports(named.clone()), merged);
-        assert_eq!(unusual(named), [range(15_060, 15_060), range(5_090, 5_110)]);
+        assert_eq!(without_usual_sip_ports(named), [range(15_060, 15_060), range(5_090, 5_110)]);
     }
 }

@@ -77,7 +77,7 @@ impl Lapses {
                     .server()
                     .and_then(|id| compute.server(id))
                     .is_some_and(|server| {
-                        !compute.needs_claims(server) && self.has_ended(compute, server, leader)
+                        !compute.needs_claims(server) && self.has_lease_ended(compute, server, leader)
                     })
         };
         let lapsed = compute
@@ -127,13 +127,13 @@ impl Lapses {
         match compute.needs_claims(server) {
             true => compute.unanswered_since(server.id).is_some(),
             false => {
-                self.has_ended(compute, server, leader)
+                self.has_lease_ended(compute, server, leader)
                     || self.is_unplugged(compute, server, leader)
             }
         }
     }
 
-    fn has_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+    fn has_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
         let elected_at = leader.since;
         #[cfg(bug = "new_leader_trusts_its_silence")]

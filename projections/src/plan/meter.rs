@@ -25,7 +25,7 @@ pub const READ_EVERY: Duration = Duration::from_secs(5);
 const MAX_DAYS: u32 = 40;
 /// A wall clock that has jumped ahead is trusted once as much time has passed as it jumped, and
 /// after this time at the latest.
-const LONGEST_DOUBT: Duration = Duration::from_secs(86_400);
+const MAX_CLOCK_DISTRUST: Duration = Duration::from_secs(86_400);
 
 /// The clocks of a host at one reading.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -173,7 +173,7 @@ impl Meter {
         let (known_lead, doubt_left) = self.doubt;
         let has_jumped = known_lead + CLOCK_TOLERANCE < lead;
         let doubt_left = if has_jumped {
-            lead.min(LONGEST_DOUBT)
+            lead.min(MAX_CLOCK_DISTRUST)
         } else {
             doubt_left.saturating_sub(elapsed)
         };
@@ -263,9 +263,9 @@ fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage,
         ..now
     };
     let kib_seconds =
-        |bytes: u64, time: Duration| narrow(u128::from(bytes) * time.as_millis() / 1_024_000);
+        |bytes: u64, time: Duration| saturate_to_u64(u128::from(bytes) * time.as_millis() / 1_024_000);
     let usage = Usage {
-        running_millis: narrow(running.as_millis()),
+        running_millis: saturate_to_u64(running.as_millis()),
         cpu_micros: growth(|counters| counters.cpu_micros),
         memory_kib_seconds: kib_seconds(now.memory_bytes.unwrap_or(0), running),
         memory_limit_kib_seconds: kib_seconds(reading.memory_limit_bytes, running),
@@ -290,7 +290,7 @@ struct Share {
 impl Share {
     /// This share of the usage. The shares of one period add up to the whole amount.
     fn of(self, usage: Usage) -> Usage {
-        let upto = |amount: u64, nanos: u128| narrow(u128::from(amount) * nanos / self.whole);
+        let upto = |amount: u64, nanos: u128| saturate_to_u64(u128::from(amount) * nanos / self.whole);
         let part = |amount: u64| upto(amount, self.until) - upto(amount, self.from);
         Usage {
             running_millis: part(usage.running_millis),
@@ -338,6 +338,6 @@ fn shares(
     (first..=today).map(|day| (day, share(day))).collect()
 }
 
-fn narrow(amount: u128) -> u64 {
+fn saturate_to_u64(amount: u128) -> u64 {
     u64::try_from(amount).unwrap_or(u64::MAX)
 }

@@ -183,7 +183,7 @@ impl Reconciler {
         site: &str,
         taken_over: Vec<ServerId>,
     ) {
-        self.boot.answered(site, taken_over, context.now);
+        self.boot.record_site_answer(site, taken_over, context.now);
     }
 
     /// Promises a host not to take these servers over for so many seconds, and returns the servers
@@ -254,11 +254,11 @@ impl Reconciler {
             .filter(|(_, asked_at)| context.now < *asked_at + OBSERVE_INTERVAL)?;
         let wanted = self.plan(context, Some(self.running.as_deref()?));
         let is_power = |planned: &PlannedAction| matches!(planned.name, ActionKey::Power(_));
-        (self.only_copies() && !wanted.iter().any(is_power)).then_some((asked_at, wanted))
+        (self.has_only_copy_actions() && !wanted.iter().any(is_power)).then_some((asked_at, wanted))
     }
 
     /// Whether no action can have started or stopped a server since the last query.
-    fn only_copies(&self) -> bool {
+    fn has_only_copy_actions(&self) -> bool {
         self.actions.values().all(|(planned, stage)| {
             matches!(stage, Stage::Rests(_)) || is_part_of_copy(&planned.action)
         })
@@ -271,7 +271,7 @@ impl Reconciler {
         running: Option<&[Running]>,
         effects: &mut Vec<Effect>,
     ) {
-        self.running = if self.only_copies() {
+        self.running = if self.has_only_copy_actions() {
             running.map(<[Running]>::to_vec)
         } else {
             None
@@ -393,7 +393,7 @@ impl Reconciler {
             }
             if self
                 .boot
-                .holds(planned, context, self.leases.is_confirmed(), effects)
+                .must_wait(planned, context, self.leases.is_confirmed(), effects)
             {
                 // A lease that was renewed before the wait may have expired by its end.
                 *stage = Stage::AwaitsRenewal(context.now);

@@ -507,7 +507,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
         });
     }
     // A source host that is back keeps its server, and the leader cancels the failover.
-    let gives_way = step == Step::Stop && compute.gives_way(task);
+    let gives_way = step == Step::Stop && compute.yields_to_source(task);
     #[cfg(bug = "returning_source_loses")]
     let gives_way = gives_way && !log_format::planted::is_on("returning_source_loses");
     if gives_way && compute.may_lapse(task) {

@@ -36,7 +36,7 @@ pub const LACKS: [&str; 6] = [
 ];
 
 /// The maximum number of events in one record of a state, and in one entry of the new log.
-pub const EVENTS_AT_ONCE: usize = 64;
+pub const MAX_EVENTS_PER_ENTRY: usize = 64;
 /// The maximum bytes of audit records in a state. The oldest are dropped, so that a state can
 /// always be made.
 const MAX_AUDIT_BYTES: usize = 256 << 20;
@@ -266,7 +266,7 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
         }
         if let Some((_, last_entry)) = entries
             .last_mut()
-            .filter(|(_, last_entry)| joins(last_entry, &next.event))
+            .filter(|(_, last_entry)| belongs_in_same_entry(last_entry, &next.event))
         {
             last_entry.push(next);
             continue;
@@ -282,7 +282,7 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
 
 /// Whether an event goes into the same entry as the events before it. An audit record gets an entry
 /// of its own.
-fn joins(entry_events: &[Recorded], event: &Event) -> bool {
+fn belongs_in_same_entry(entry_events: &[Recorded], event: &Event) -> bool {
     if let Some(carried) = Carried::part_in(event) {
         return carried.part != 0;
     }
@@ -291,7 +291,7 @@ fn joins(entry_events: &[Recorded], event: &Event) -> bool {
         .is_some_and(|first| first.event.kind() == Kind::RecordCarried);
     // The times of these events distinguish customers with the same name.
     let needs_new_time = matches!(event.kind(), Kind::CustomerCreated | Kind::CustomerKept);
-    !is_record && !needs_new_time && entry_events.len() < EVENTS_AT_ONCE
+    !is_record && !needs_new_time && entry_events.len() < MAX_EVENTS_PER_ENTRY
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events name a removal")]

@@ -66,7 +66,7 @@ impl Watch {
             .filter(is_suspect);
         let servers_to_probe = suspects.flat_map(|host| compute.servers_at(host));
         let servers_to_probe = servers_to_probe
-            .filter(|server| server.is_on && self.stands_by(compute, server))
+            .filter(|server| server.is_on && self.is_standby_for(compute, server))
             .map(|server| (server, WatchMode::Ask));
         let servers_to_claim = takeovers.iter().filter_map(|task| {
             let has_waited = self
@@ -74,7 +74,7 @@ impl Watch {
                 .get(&task.id)
                 .is_some_and(|since| *since + ORDERLY_STOP <= now);
             let mode = match task.step() {
-                Some(Step::Stop) if compute.gives_way(task) => WatchMode::ClaimIfSilent,
+                Some(Step::Stop) if compute.yields_to_source(task) => WatchMode::ClaimIfSilent,
                 Some(Step::Stop) if !has_waited && !is_suspect(&task.at.host) => WatchMode::Ask,
                 _ => WatchMode::Claim,
             };
@@ -121,7 +121,7 @@ impl Watch {
                 | HealthCheckSetting::Off
                 | HealthCheckSetting::Command(_) => compute.sip_port(server.id)?,
             };
-            self.stands_by(compute, server).then(|| SipTarget {
+            self.is_standby_for(compute, server).then(|| SipTarget {
                 server: server.id,
                 holder: server.place.host,
                 network: fence.network.clone(),
@@ -153,7 +153,7 @@ impl Watch {
         }
     }
 
-    fn stands_by(&self, compute: &Compute, server: &Server) -> bool {
+    fn is_standby_for(&self, compute: &Compute, server: &Server) -> bool {
         compute.fence_of(server.id).is_some()
             && compute.standbys(server).any(|host| host == self.host)
     }
@@ -178,7 +178,7 @@ impl Watch {
             let server = compute
                 .server(leftover.server)
                 .filter(|server| is_takeover && server.place.host != leftover.place.host)?;
-            let is_concerned = server.place.host == self.host || self.stands_by(compute, server);
+            let is_concerned = server.place.host == self.host || self.is_standby_for(compute, server);
             (is_concerned && leftover.place.host != self.host).then_some(())?;
             order_for(
                 compute,

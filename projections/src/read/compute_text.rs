@@ -15,7 +15,7 @@ use super::event_text::{counted, did};
 use crate::decide::{amount_text, link_mbps, obstacle_text};
 use crate::moment::moment;
 
-const fn why(cause: PurgeCause) -> &'static str {
+const fn purge_reason(cause: PurgeCause) -> &'static str {
     match cause {
         PurgeCause::Expired => "since its time is over",
         PurgeCause::Asked => "on request",
@@ -100,7 +100,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::CustomerListed(listed) => {
-            let network = crate::address::shown(&listed.network);
+            let network = crate::address::format_network(&listed.network);
             let list = listed.list.name();
             format!(
                 "{network} is on the {list}list of {}.",
@@ -108,7 +108,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::CustomerDelisted(delisted) => {
-            let network = crate::address::shown(&delisted.network);
+            let network = crate::address::format_network(&delisted.network);
             let list = delisted.list.name();
             format!(
                 "{network} was removed from the {list}list of {}.",
@@ -236,7 +236,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!(
                 "The data of the deleted server {} is erased, {}.",
                 named(&purged.subject.name),
-                why(purged.cause)
+                purge_reason(purged.cause)
             )
         }
         ComputeEvent::CustomerKept(kept) => {
@@ -261,7 +261,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!(
                 "The data of the removed customer {} is erased, {}.",
                 named(&purged.former),
-                why(purged.cause)
+                purge_reason(purged.cause)
             )
         }
         ComputeEvent::HostReplaced(replaced) => {
@@ -1136,8 +1136,8 @@ fn task_phrase(task: TaskId) -> String {
 }
 
 fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> String {
-    let new = after.addresses_beyond(before).next();
-    let old = before.addresses_beyond(after).next();
+    let new = after.addresses_not_in(before).next();
+    let old = before.addresses_not_in(after).next();
     let mac = after
         .nics
         .iter()

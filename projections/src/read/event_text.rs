@@ -19,9 +19,9 @@ use log_format::time::Timestamp;
 
 use super::HostsView;
 use super::protection::sentence::{
-    describe_attack, quoted, times, who, why_guessing_is_not_blocked, words,
+    describe_attack, quoted, times, who, why_guessing_is_not_blocked, note_in_parentheses,
 };
-use crate::address::shown;
+use crate::address::format_network;
 use crate::incidents::is_unblocked_guessing;
 use crate::moment::moment;
 
@@ -128,9 +128,9 @@ impl HostsView {
                 )
             }
             HostEvent::Active(HostActive { host }) => {
-                capital(&format!("{} answers again.", self.name(*host)))
+                capitalize(&format!("{} answers again.", self.name(*host)))
             }
-            HostEvent::Inactive(HostInactive { host, last_heard }) => capital(&format!(
+            HostEvent::Inactive(HostInactive { host, last_heard }) => capitalize(&format!(
                 "{} does not answer; its last message came at {}.",
                 self.name(*host),
                 moment(*last_heard)
@@ -142,18 +142,18 @@ impl HostsView {
             HostEvent::Renumbered(renumbered) => {
                 let addresses =
                     Vec::from_iter(renumbered.addresses.iter().map(ToString::to_string)).join(", ");
-                capital(&format!(
+                capitalize(&format!(
                     "{} has these addresses now: {addresses}.",
                     self.name(renumbered.host)
                 ))
             }
-            HostEvent::VersionsReported(reported) => capital(&format!(
+            HostEvent::VersionsReported(reported) => capitalize(&format!(
                 "{} runs Palisade {} on Linux {}.",
                 self.name(reported.host),
                 reported.version.visible(),
                 reported.kernel.visible()
             )),
-            HostEvent::KeyAnnounced(HostKeyAnnounced { host, key: _ }) => capital(&format!(
+            HostEvent::KeyAnnounced(HostKeyAnnounced { host, key: _ }) => capitalize(&format!(
                 "{} announced the key with which it signs the log's seals.",
                 self.name(*host)
             )),
@@ -169,7 +169,7 @@ impl HostsView {
                 };
                 did(
                     by,
-                    &format!("made {} {what}{}", self.name(*host), words(note)),
+                    &format!("made {} {what}{}", self.name(*host), note_in_parentheses(note)),
                 )
             }
             HostEvent::ModeSet(HostModeSet {
@@ -179,7 +179,7 @@ impl HostsView {
                 note,
             }) => {
                 let name = self.name(*host);
-                let note = words(note);
+                let note = note_in_parentheses(note);
                 let what = match mode {
                     EnforcementMode::Watch => format!("excluded {name} from protection{note}"),
                     EnforcementMode::Block => format!("included {name} in protection again{note}"),
@@ -198,7 +198,7 @@ impl HostsView {
                 } else {
                     counted(*count, "observation")
                 };
-                capital(&format!(
+                capitalize(&format!(
                     "{} lost {what} that no leader had accepted.",
                     self.name(*host)
                 ))
@@ -224,9 +224,9 @@ impl HostsView {
         };
         let host = self.name(*host);
         let tester = self.name(*tester);
-        capital(&format!(
+        capitalize(&format!(
             "{tester} tested whether {host} protects {system}: {what}{}.",
-            words(detail)
+            note_in_parentheses(detail)
         ))
     }
 
@@ -315,11 +315,11 @@ impl HostsView {
                 chapter,
                 host,
                 signature: _,
-            }) => capital(&format!(
+            }) => capitalize(&format!(
                 "{} signed the seal of chapter {chapter}.",
                 self.name(*host)
             )),
-            ChapterEvent::StateSaved(saved) => capital(&format!(
+            ChapterEvent::StateSaved(saved) => capitalize(&format!(
                 "{} saved the state at the end of chapter {}.",
                 self.name(saved.host),
                 saved.chapter
@@ -409,7 +409,7 @@ fn attack(event: &AttackEvent) -> String {
         AttackEvent::Noted(noted) => note(noted),
         AttackEvent::PhonesSpared(spared) => format!(
             "A block of {} at {} lets {} through.",
-            crate::address::shown(&crate::block_table::network_of(
+            crate::address::format_network(&crate::block_table::network_of(
                 spared.source,
                 Scope::AroundPhones
             )),
@@ -524,7 +524,7 @@ fn denylist(event: &DenylistEvent) -> String {
                     let network = crate::block_table::network_of(*source, *scope);
                     format!(
                         "{}, except for its working phones,",
-                        crate::address::shown(&network)
+                        crate::address::format_network(&network)
                     )
                 }
                 Scope::Prefix(length) => format!("Network {source}/{length}"),
@@ -539,7 +539,7 @@ fn denylist(event: &DenylistEvent) -> String {
             format!(
                 "{what} is blocked{on_ports} until {} because {}.",
                 moment(*until),
-                because(reason, "blocked")
+                block_reason_phrase(reason, "blocked")
             )
         }
         DenylistEvent::AddressReleased(AddressReleased { source, cause }) => match cause {
@@ -556,15 +556,15 @@ fn denylist(event: &DenylistEvent) -> String {
                     format!(
                         "it was blocked {} within 30 days, and {}",
                         times(*blocks),
-                        because(last, "blocked")
+                        block_reason_phrase(last, "blocked")
                     )
                 }
-                DenyReason::Manual { by, note } => format!("{} denied it{}", who(by), words(note)),
+                DenyReason::Manual { by, note } => format!("{} denied it{}", who(by), note_in_parentheses(note)),
             };
             format!(
                 "{} is blocked {} because {because}.",
-                shown(network),
-                lasting(*until)
+                format_network(network),
+                until_phrase(*until)
             )
         }
         DenylistEvent::AddressAllowed(AddressAllowed {
@@ -576,9 +576,9 @@ fn denylist(event: &DenylistEvent) -> String {
             by,
             &format!(
                 "allowed {} {}{}",
-                shown(network),
-                lasting(*until),
-                words(note)
+                format_network(network),
+                until_phrase(*until),
+                note_in_parentheses(note)
             ),
         ),
         DenylistEvent::AddressDelisted(AddressDelisted {
@@ -586,7 +586,7 @@ fn denylist(event: &DenylistEvent) -> String {
             network,
             cause,
         }) => {
-            let network = shown(network);
+            let network = format_network(network);
             let list = match list {
                 AddressList::Allow => "allowlist",
                 AddressList::Deny => "denylist",
@@ -601,7 +601,7 @@ fn denylist(event: &DenylistEvent) -> String {
     }
 }
 
-fn because(reason: &BlockReason, verb: &str) -> String {
+fn block_reason_phrase(reason: &BlockReason, verb: &str) -> String {
     match reason {
         BlockReason::Attack {
             rule,
@@ -623,11 +623,11 @@ fn because(reason: &BlockReason, verb: &str) -> String {
                 evidence.name()
             )
         }
-        BlockReason::Manual { by, note } => format!("{} {verb} it{}", who(by), words(note)),
+        BlockReason::Manual { by, note } => format!("{} {verb} it{}", who(by), note_in_parentheses(note)),
     }
 }
 
-fn lasting(until: Option<Timestamp>) -> String {
+fn until_phrase(until: Option<Timestamp>) -> String {
     until.map_or_else(
         || "until an administrator removes it".to_owned(),
         |until| format!("until {}", moment(until)),
@@ -663,7 +663,7 @@ fn settings(event: &SettingsEvent) -> String {
                 by,
                 &format!(
                     "named the telephone system {} {}{customer_phrase}",
-                    shown(network),
+                    format_network(network),
                     quoted(name)
                 ),
             )
@@ -682,7 +682,7 @@ fn settings(event: &SettingsEvent) -> String {
             by,
             &format!(
                 "removed the name of the telephone system {}",
-                shown(network)
+                format_network(network)
             ),
         ),
     }
@@ -809,10 +809,10 @@ fn feed(event: &FeedEvent) -> String {
 
 /// Names the author in a sentence, such as `Administrator "ada" did it.`
 pub(super) fn did(by: &Actor, what: &str) -> String {
-    format!("{} {what}.", capital(&who(by)))
+    format!("{} {what}.", capitalize(&who(by)))
 }
 
-fn capital(text: &str) -> String {
+fn capitalize(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| {
         first.to_ascii_uppercase().to_string() + letters.as_str()

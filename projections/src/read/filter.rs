@@ -18,14 +18,14 @@ pub struct TextFilter {
     needle: String,
     address: Option<IpAddr>,
     network: Option<IpNet>,
-    dotted: Option<Dotted>,
+    dotted: Option<PartialIpv4>,
 }
 
 /// Part of an IPv4 address, prepared so that many addresses can be compared without formatting
 /// them. It holds the possible numbers of each octet; the first and the last may be typed
 /// incompletely.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Dotted(Vec<[bool; 256]>);
+struct PartialIpv4(Vec<[bool; 256]>);
 
 impl TextFilter {
     /// Parses a search text; `None` if it is blank.
@@ -35,7 +35,7 @@ impl TextFilter {
             return None;
         }
         Some(Self {
-            dotted: Dotted::new(&text),
+            dotted: PartialIpv4::new(&text),
             needle: text.to_lowercase(),
             address: text.parse().ok().map(canonical),
             network: text.parse().ok().map(canonical_network),
@@ -91,7 +91,7 @@ impl TextFilter {
     }
 
     /// Bytes that [`TextFilter::shown`] adds to a text; none if it is displayed unchanged.
-    pub(super) fn bytes_shown(text: &[u8]) -> usize {
+    pub(super) fn extra_display_bytes(text: &[u8]) -> usize {
         if is_printable(text) {
             0
         } else {
@@ -146,7 +146,7 @@ pub(super) fn is_printable(text: &[u8]) -> bool {
     })
 }
 
-impl Dotted {
+impl PartialIpv4 {
     fn new(text: &str) -> Option<Self> {
         let parts: Vec<&str> = text.split('.').collect();
         let is_digits = |part: &&str| part.bytes().all(|byte| byte.is_ascii_digit());

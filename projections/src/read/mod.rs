@@ -64,7 +64,7 @@ pub use protection::order::BlockKey;
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
 pub use protection::settings::{LastChange, SettingsView};
 pub use protection::stale_devices::StaleDevice;
-pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, PULSE_MINUTES, Summary, SummaryView};
+pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, RECENT_MINUTES, Summary, SummaryView};
 
 pub use crate::block_table::network_of;
 
@@ -74,7 +74,7 @@ pub(crate) use protection::attacks::Outline;
 pub(crate) use protection::sentence::describe_attack;
 
 use self::protection::{attacks, denylist};
-use crate::address::{NeverBlocked, canonical, special};
+use crate::address::{NeverBlocked, canonical, special_meaning};
 use crate::decide::precedence::AddressRules;
 use crate::decide::{
     Accounts, Compute, Endpoints, Feeds, KnownSources, Licensing, LogTime, Mail, Model, Sessions,
@@ -199,7 +199,7 @@ impl ReadModels {
             Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
             Event::Denylist(event) => {
                 let command = BlockId::new(envelope.command.get());
-                self.note_latest(command, event);
+                self.record_latest_block(command, event);
                 self.denylist.evolve(
                     denylist::Entry {
                         index,
@@ -233,7 +233,7 @@ impl ReadModels {
                     ..
                 }) = event
                 {
-                    self.join_tokens.used(*token, *host);
+                    self.join_tokens.mark_used(*token, *host);
                 }
             }
             Event::Chapter(event) => {
@@ -296,13 +296,13 @@ impl ReadModels {
         self.attacks.forget_before(self.last_accepted_at);
     }
 
-    fn note_latest(&mut self, command: BlockId, event: &DenylistEvent) {
+    fn record_latest_block(&mut self, command: BlockId, event: &DenylistEvent) {
         match event {
             DenylistEvent::AddressBlocked(event) => {
-                self.summary.note_block(event.source, event.block)
+                self.summary.record_block(event.source, event.block)
             }
             DenylistEvent::AddressDenied(event) => {
-                self.summary.note_block(event.network.addr(), command)
+                self.summary.record_block(event.network.addr(), command)
             }
             DenylistEvent::AddressReleased(_)
             | DenylistEvent::AddressAllowed(_)
@@ -315,7 +315,7 @@ impl ReadModels {
     pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
         let never_blocked =
-            special(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
+            special_meaning(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
         match never_blocked {
             Some(_) => AddressRules {
                 never: never_blocked,
@@ -392,14 +392,14 @@ impl ReadModels {
         find: &mut dyn FnMut(PartName) -> Option<Part>,
     ) -> Result<Result<Self, PartName>, StateError> {
         let (mut views, outline): (Self, attacks::Outline) = codec::decode_state(bytes)?;
-        views.put_in_order();
+        views.rebuild_order();
         Ok(outline
             .fill(|name| find(name).ok_or(name))
             .map(|attacks| Self { attacks, ..views }))
     }
 
     /// Rebuilds the derived data that saved states and checkpoints omit.
-    pub(crate) fn put_in_order(&mut self) {
+    pub(crate) fn rebuild_order(&mut self) {
         self.denylist
             .put_in_order(self.applied, self.last_accepted_at);
     }

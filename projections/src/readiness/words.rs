@@ -150,18 +150,18 @@ impl Gap<'_> {
             GapKind::Manual => format!("server set {name} --failover automatic"),
             GapKind::NoLease => "doctor".to_owned(),
             GapKind::StandbyUnreached => "network list".to_owned(),
-            GapKind::StandbyUnfit => self.fit_standbys(compute, name),
+            GapKind::StandbyUnfit => self.unfit_standby_command(compute, name),
             GapKind::PoolNotShared => "storage list".to_owned(),
             GapKind::HookLimit => format!("server move {name} --to HOST"),
             GapKind::NoRoom | GapKind::Misplaced => "host balance --apply".to_owned(),
-            GapKind::AddressStays => self.make_follow(compute),
+            GapKind::AddressStays => self.address_stays_command(compute),
             GapKind::ForwardAtHost => {
                 "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned()
             }
             GapKind::Held => format!("tasks --servers {name}"),
-            GapKind::NotBackedUp => self.back_up_in(name, any_dataset),
+            GapKind::NotBackedUp => self.backup_command(name, any_dataset),
             GapKind::NoFreshBackup => format!("server backup {name}"),
-            GapKind::BackupInside => self.back_up_in(name, outside_repository),
+            GapKind::BackupInside => self.backup_command(name, outside_repository),
             GapKind::NotRestoreTested => "readiness defaults --prove-every 30d".to_owned(),
             GapKind::RestoreTestLate | GapKind::RestoreTestFailed => {
                 self.restore_test_command(compute, name)
@@ -177,13 +177,13 @@ impl Gap<'_> {
     }
 
     /// Names the newest processor model that all unfit standbys have, unless one has no KVM.
-    fn fit_standbys(&self, compute: &Compute, name: &str) -> String {
+    fn unfit_standby_command(&self, compute: &Compute, name: &str) -> String {
         let newest = |host| {
             compute
                 .capabilities_of(host)
                 .ok()?
                 .virtualization
-                .below(CpuModel::V3)
+                .newest_model_below(CpuModel::V3)
         };
         let model = self
             .servers
@@ -197,7 +197,7 @@ impl Gap<'_> {
         )
     }
 
-    fn make_follow(&self, compute: &Compute) -> String {
+    fn address_stays_command(&self, compute: &Compute) -> String {
         let mut networks = self
             .servers
             .iter()
@@ -236,7 +236,7 @@ impl Gap<'_> {
         )
     }
 
-    fn back_up_in(&self, name: &str, dataset: Option<&String>) -> String {
+    fn backup_command(&self, name: &str, dataset: Option<&String>) -> String {
         let follows_defaults = |server: &&Server| *server.profile.backup() == BackupTarget::Default;
         match dataset {
             None => "backup dataset add NAME --restic LOCATION".to_owned(),

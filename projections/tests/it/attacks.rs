@@ -31,9 +31,9 @@ const AGENTS: [&str; 6] = [
 const START: u64 = 1_700_000_000;
 
 /// Pseudorandom numbers (SplitMix64).
-struct Numbers(u64);
+struct Prng(u64);
 
-impl Numbers {
+impl Prng {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -127,7 +127,7 @@ fn recorded(observed_at: Timestamp, event: Event) -> Recorded {
 /// Builds entries of one to three attacks. One entry erases the attack data of older entries.
 /// Sometimes one attack is repeated for so long that whole segments have one value in a column.
 fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fixture {
-    let mut numbers = Numbers(seed);
+    let mut numbers = Prng(seed);
     let mut fixture = Fixture {
         views: ReadModels::default(),
         rows: Vec::new(),
@@ -374,7 +374,7 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
     );
 }
 
-fn taken_up(views: &ReadModels) -> ReadModels {
+fn restored_from_checkpoint(views: &ReadModels) -> ReadModels {
     let bytes = Checkpoint::of(views).unwrap().to_bytes().unwrap();
     let parts = views.parts();
     let mut find = |name| parts.iter().find(|part| part.name() == name).cloned();
@@ -431,7 +431,7 @@ proptest! {
         for (index, envelope) in before.iter() {
             views.evolve(*index, envelope);
         }
-        let mut views = taken_up(&views);
+        let mut views = restored_from_checkpoint(&views);
         for (index, envelope) in after.iter() {
             views.evolve(*index, envelope);
         }

@@ -18,7 +18,7 @@ fn address(text: &str) -> IpAddr {
     text.parse().unwrap()
 }
 
-fn said(world: &World, text: &str) -> String {
+fn explanation_of(world: &World, text: &str) -> String {
     world
         .views
         .explain(address(text), None, world.now)
@@ -52,7 +52,7 @@ fn an_explanation_names_attack_victim_and_evidence() {
         2,
         attack(address(ATTACKER), Evidence::Proven, Sanction::Block),
     );
-    let text = said(&world, ATTACKER);
+    let text = explanation_of(&world, ATTACKER);
     assert!(
         text.starts_with("203.0.113.7 is blocked until 2026-01-02 0"),
         "{text}"
@@ -74,7 +74,7 @@ fn an_explanation_of_a_soft_block_mentions_forgery() {
         1,
         attack(address(ATTACKER), Evidence::Unproven, Sanction::SoftBlock),
     );
-    let text = said(&world, ATTACKER);
+    let text = explanation_of(&world, ATTACKER);
     assert!(
         text.starts_with("203.0.113.7 is blocked on SIP ports until "),
         "{text}"
@@ -98,7 +98,7 @@ fn an_explanation_names_administrators_and_their_notes() {
         ))
         .unwrap();
     assert_eq!(
-        said(&world, "198.51.100.9"),
+        explanation_of(&world, "198.51.100.9"),
         "198.51.100.9 is allowed because administrator \"ada\" allowed 198.51.100.0/24 (\"the 'carrier'\\u001b\"); attacks from it are only recorded."
     );
     let network = "192.0.2.0/24".parse().unwrap();
@@ -106,7 +106,7 @@ fn an_explanation_names_administrators_and_their_notes() {
         .submit(list(AddressList::Deny, network, None, b""))
         .unwrap();
     assert_eq!(
-        said(&world, "192.0.2.200"),
+        explanation_of(&world, "192.0.2.200"),
         "192.0.2.200 is blocked with its network 192.0.2.0/24 until an administrator unblocks it because administrator \"ada\" denied it."
     );
     let source = address(ATTACKER);
@@ -119,7 +119,7 @@ fn an_explanation_names_administrators_and_their_notes() {
         })
         .unwrap();
     assert_eq!(
-        said(&world, ATTACKER),
+        explanation_of(&world, ATTACKER),
         "203.0.113.7 is blocked until 2026-01-02 00:01:00 UTC because administrator \"ada\" blocked it."
     );
 }
@@ -139,11 +139,11 @@ fn an_explanation_names_why_an_address_is_never_blocked() {
         })
         .unwrap();
     assert_eq!(
-        said(&world, "10.0.0.7"),
+        explanation_of(&world, "10.0.0.7"),
         "10.0.0.7 is never blocked because it is an address of host 7 \"alpha\"."
     );
     assert_eq!(
-        said(&world, "127.0.0.1"),
+        explanation_of(&world, "127.0.0.1"),
         "127.0.0.1 is never blocked because it is a loopback address."
     );
 }
@@ -153,7 +153,7 @@ fn an_explanation_mentions_forged_packets() {
     let mut world = World::new();
     world.observe(1, note(NoteKind::SpoofSuspected, ATTACKER));
     assert_eq!(
-        said(&world, ATTACKER),
+        explanation_of(&world, ATTACKER),
         "203.0.113.7 is not blocked: no attack is known, only notes of sensors. Other senders seem to forge packets with this address."
     );
 }
@@ -162,7 +162,7 @@ fn an_explanation_mentions_forged_packets() {
 fn an_unknown_address_is_explained_as_free() {
     let world = World::new();
     assert_eq!(
-        said(&world, "8.8.8.8"),
+        explanation_of(&world, "8.8.8.8"),
         "8.8.8.8 is not blocked: no block is in force, it is on no list, and no attack is known."
     );
 }
@@ -182,7 +182,7 @@ fn an_explanation_names_the_blocked_port() {
             .views
             .explain(address(ATTACKER), Some(port), world.now)
             .sentence();
-        (port_explanation, said(&world, ATTACKER))
+        (port_explanation, explanation_of(&world, ATTACKER))
     };
     let because = "blocked until 2026-01-02 00:05:00 UTC because it tried 10 wrong passwords within a minute on 10.1.35.18 (bad-registrations, proven, seen by 1 host).";
     let (port, whole) = block(5071);
@@ -220,7 +220,7 @@ fn an_explanation_names_earlier_blocks_and_the_watch_mode() {
         1,
         attack(address(ATTACKER), Evidence::Proven, Sanction::Block),
     );
-    let text = said(&world, ATTACKER);
+    let text = explanation_of(&world, ATTACKER);
     let begin = "The cluster only watches: nothing is dropped since 2026-01-02 00:00:00 UTC, set by administrator \"ada\". 203.0.113.7 would be blocked until an administrator unblocks it because it was blocked once within 30 days; the last time it tried 10 wrong passwords";
     assert!(text.starts_with(begin), "{text}");
 }

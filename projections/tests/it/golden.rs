@@ -14,7 +14,7 @@ use std::path::Path;
 use crate::script;
 
 fn check(name: &str, expected: &str) {
-    let actual = script::tell(expected);
+    let actual = script::run_scenario(expected);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("golden")

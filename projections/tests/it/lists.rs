@@ -174,7 +174,7 @@ fn result(file: &[u8], wanted: Wanted<'_>) -> String {
         writeln!(
             text,
             "{line}: {}",
-            found.map_or_else(|skip| format!("- {skip}"), |entry| shown(&entry))
+            found.map_or_else(|skip| format!("- {skip}"), |entry| format_entry(&entry))
         )
         .unwrap();
     });
@@ -189,7 +189,7 @@ fn result(file: &[u8], wanted: Wanted<'_>) -> String {
     }
 }
 
-fn shown(
+fn format_entry(
     Entry {
         range,
         end,

@@ -267,7 +267,7 @@ fn check_plans(world: &World) {
             "{address}: {verdict:?}"
         );
         for port in [None, Some(5060), Some(5061)] {
-            let decided_rules = world.model.held(address, port, world.now);
+            let decided_rules = world.model.address_rules(address, port, world.now);
             let shown_rules = world.views.held(address, port, world.now);
             // If two hosts have the same address, either may be named.
             let never = if shown_rules.never.is_some() {
@@ -439,7 +439,7 @@ fn without_attacks(log: &[(LogIndex, Envelope)], last: LogIndex) -> Vec<(LogInde
     log.iter().map(erased).collect()
 }
 
-fn taken_up<P: Projection>(state: &P) -> P {
+fn restored_from_checkpoint<P: Projection>(state: &P) -> P {
     let bytes = Checkpoint::of(state).unwrap().to_bytes().unwrap();
     let checkpoint = Checkpoint::from_bytes(&bytes).unwrap();
     assert_eq!(checkpoint.applied, state.applied());
@@ -529,8 +529,8 @@ proptest! {
         }
         let (before, after) = world.log.split_at(at.min(world.log.len()));
         let (model, views) = replay(before);
-        let mut model: Model = taken_up(&model);
-        let mut views: ReadModels = taken_up(&views);
+        let mut model: Model = restored_from_checkpoint(&model);
+        let mut views: ReadModels = restored_from_checkpoint(&views);
         for (index, envelope) in after {
             model.evolve(*index, envelope);
             views.evolve(*index, envelope);

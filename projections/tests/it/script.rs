@@ -25,13 +25,13 @@ use crate::world::{THIS, World, administrator, attack, auth_failures};
 type ChapterEntry<'a> = (ChapterNumber, &'a Chapter);
 
 /// Runs a scenario: keeps comments and commands, and writes the actual results.
-pub(crate) fn tell(scenario: &str) -> String {
+pub(crate) fn run_scenario(scenario: &str) -> String {
     let mut world = World::new();
     let mut output = String::new();
     for line in scenario.lines().filter(|line| !line.starts_with("  ")) {
         writeln!(output, "{line}").unwrap();
         if let Some(command) = line.strip_prefix("> ") {
-            for result in obey(&mut world, command) {
+            for result in run_line(&mut world, command) {
                 writeln!(output, "  {result}").unwrap();
             }
         }
@@ -39,7 +39,7 @@ pub(crate) fn tell(scenario: &str) -> String {
     output
 }
 
-fn obey(world: &mut World, line: &str) -> Vec<String> {
+fn run_line(world: &mut World, line: &str) -> Vec<String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     match words.as_slice() {
         ["start", "again"] => {
@@ -98,7 +98,7 @@ fn obey(world: &mut World, line: &str) -> Vec<String> {
         // Reports of a host about itself; by default the first host.
         ["as", host, words @ ..] => {
             let command = world.command(host.parse().unwrap(), 0, command(words));
-            told(world.carry_out(command), world.now)
+            describe_outcome(world.carry_out(command), world.now)
         }
         ["plan"] => plan(&desired(&world.model, THIS, world.now), world.now),
         ["behind"] => behind(
@@ -150,7 +150,7 @@ fn attack_with(body: CommandBody, options: &[&str]) -> Step {
 
 /// The step that decides, and the skipped ones before it.
 fn ruling(world: &World, address: IpAddr, port: Option<u16>) -> Vec<String> {
-    let rules = world.model.held(address, port, world.now);
+    let rules = world.model.address_rules(address, port, world.now);
     assert_eq!(rules, world.views.held(address, port, world.now));
     let ruling = precedence::ruling(&rules);
     let passed = ruling
@@ -363,10 +363,10 @@ fn render(world: &mut World, step: &Step) -> Vec<String> {
             world.carry_out(command)
         }
     };
-    told(outcome, world.now)
+    describe_outcome(outcome, world.now)
 }
 
-fn told(outcome: Result<Vec<Event>, Rejection>, now: Timestamp) -> Vec<String> {
+fn describe_outcome(outcome: Result<Vec<Event>, Rejection>, now: Timestamp) -> Vec<String> {
     match outcome {
         Ok(events) if events.is_empty() => vec!["nothing".to_owned()],
         Ok(events) => events.iter().map(|fact| event(fact, now)).collect(),

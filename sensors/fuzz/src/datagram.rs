@@ -18,7 +18,7 @@ pub(crate) fn run(bytes: &[u8]) {
     let mut engine =
         Engine::with_filter(Policy::default(), [7; 16], FilterSize::for_nonces(NONCES));
     let mut findings = Vec::new();
-    let mut traffic = Shown::default();
+    let mut traffic = SentTraffic::default();
     let mut rest = bytes;
     while let Some(([route, high, low], after)) = rest.split_first_chunk() {
         let length = usize::from(u16::from_be_bytes([*high, *low]));
@@ -30,12 +30,12 @@ pub(crate) fn run(bytes: &[u8]) {
 }
 
 #[derive(Default)]
-struct Shown {
+struct SentTraffic {
     datagrams: u64,
     nanos: u64,
 }
 
-impl Shown {
+impl SentTraffic {
     /// The lowest bit of `route` is the direction, the next five are the client, and the highest
     /// two the time since the last datagram.
     fn send(
@@ -91,7 +91,7 @@ impl Shown {
             statistics.auth_failures <= sip_messages && statistics.enumerations <= sip_messages
         );
         assert!(
-            findings.len() as u64 <= self.datagrams * MOST_FINDINGS,
+            findings.len() as u64 <= self.datagrams * MAX_FINDINGS_PER_DATAGRAM,
             "{} findings",
             findings.len()
         );
@@ -100,7 +100,7 @@ impl Shown {
 
 /// An upper bound on the findings that one datagram can cause. One finding for each rule would
 /// already be many.
-const MOST_FINDINGS: u64 = 16;
+const MAX_FINDINGS_PER_DATAGRAM: u64 = 16;
 
 fn udp(source: Ipv4Addr, target: Ipv4Addr, payload: &[u8]) -> Vec<u8> {
     let length = |headers: usize| {

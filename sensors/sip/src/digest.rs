@@ -65,7 +65,7 @@ pub fn authorization(challenge: &Challenge<'_>, answer: &Answer<'_>) -> String {
 }
 
 /// Whether the credentials prove knowledge of the password for a request of this method.
-pub fn is_right(credentials: &Credentials<'_>, password: &str, method: &str) -> bool {
+pub fn matches_password(credentials: &Credentials<'_>, password: &str, method: &str) -> bool {
     let text =
         |value: Option<&[u8]>| String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
     let challenge = Challenge {
@@ -143,9 +143,9 @@ mod tests {
         for qop in [None, Some(&b"auth"[..])] {
             let header = authorization(&challenge(qop), &RFC_2617);
             let credentials = Credentials::read(header.as_bytes()).unwrap();
-            assert!(is_right(&credentials, "Circle Of Life", "GET"));
-            assert!(!is_right(&credentials, "Circle of Life", "GET"));
-            assert!(!is_right(&credentials, "Circle Of Life", "REGISTER"));
+            assert!(matches_password(&credentials, "Circle Of Life", "GET"));
+            assert!(!matches_password(&credentials, "Circle of Life", "GET"));
+            assert!(!matches_password(&credentials, "Circle Of Life", "REGISTER"));
         }
     }
 }

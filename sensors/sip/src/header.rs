@@ -96,7 +96,7 @@ pub struct Header<'a> {
 #[derive(Debug, Clone)]
 pub struct Headers<'a> {
     block: &'a [u8],
-    feeds: scan::LineFeeds<'a>,
+    line_feeds: scan::LineFeeds<'a>,
     offset: usize,
     is_finished: bool,
 }
@@ -107,7 +107,7 @@ impl<'a> Headers<'a> {
     pub(crate) fn new(block: &'a [u8]) -> Self {
         Self {
             block,
-            feeds: scan::LineFeeds::new(block),
+            line_feeds: scan::LineFeeds::new(block),
             offset: 0,
             is_finished: false,
         }
@@ -131,14 +131,14 @@ impl<'a> Headers<'a> {
             return None;
         }
         let offset = self.offset;
-        let mut end = self.feeds.next().map_or(self.block.len(), |feed| feed + 1);
+        let mut end = self.line_feeds.next().map_or(self.block.len(), |feed| feed + 1);
         if let b"\n" | b"\r\n" = self.block.get(offset..end)? {
             self.is_finished = true;
             self.offset = end;
             return None;
         }
         while let Some(b' ' | b'\t') = self.block.get(end) {
-            end = self.feeds.next().map_or(self.block.len(), |feed| feed + 1);
+            end = self.line_feeds.next().map_or(self.block.len(), |feed| feed + 1);
         }
         self.offset = end;
         let lines = self.block.get(offset..end)?;

@@ -127,7 +127,7 @@ impl<'a> Message<'a> {
         let mut present = 0;
         let mut base = 0;
         while base < block.len() {
-            let mut line_feed_mask = scan::feeds_from(block, base);
+            let mut line_feed_mask = scan::line_feed_mask_from(block, base);
             while line_feed_mask != 0 {
                 let end = base + line_feed_mask.trailing_zeros() as usize + 1;
                 line_feed_mask &= line_feed_mask - 1;

@@ -10,7 +10,7 @@ thread_local! {
 
 /// Counts the bytes read.
 #[inline]
-fn step(_count: usize) {
+fn count_bytes_read(_count: usize) {
     #[cfg(test)]
     STEPS.with(|steps| steps.set(steps.get() + _count));
 }
@@ -35,7 +35,7 @@ impl<'a> LineFeeds<'a> {
         Self {
             bytes,
             block: 0,
-            marks: feeds_from(bytes, 0),
+            marks: line_feed_mask_from(bytes, 0),
         }
     }
 }
@@ -50,7 +50,7 @@ impl Iterator for LineFeeds<'_> {
             if self.bytes.len() <= self.block {
                 return None;
             }
-            self.marks = feeds_from(self.bytes, self.block);
+            self.marks = line_feed_mask_from(self.bytes, self.block);
         }
         let first = self.marks.trailing_zeros() as usize;
         self.marks &= self.marks - 1;
@@ -60,30 +60,30 @@ impl Iterator for LineFeeds<'_> {
 
 /// A bit for each line feed among the 64 bytes from `start` on.
 #[inline(always)]
-pub(crate) fn feeds_from(bytes: &[u8], start: usize) -> u64 {
+pub(crate) fn line_feed_mask_from(bytes: &[u8], start: usize) -> u64 {
     let (_, rest) = split(bytes, start);
-    step(rest.len().min(BLOCK));
+    count_bytes_read(rest.len().min(BLOCK));
     if let Some(block) = rest.first_chunk() {
-        return feeds_of_block(block);
+        return line_feed_mask_of_block(block);
     }
     // The last block overlaps the one before, which saves a copy.
     match bytes.last_chunk() {
-        Some(last) => feeds_of_block(last).unbounded_shr((BLOCK - rest.len()) as u32),
-        None => feeds_of_short(rest),
+        Some(last) => line_feed_mask_of_block(last).unbounded_shr((BLOCK - rest.len()) as u32),
+        None => line_feed_mask_of_short(rest),
     }
 }
 
 #[cold]
-fn feeds_of_short(bytes: &[u8]) -> u64 {
+fn line_feed_mask_of_short(bytes: &[u8]) -> u64 {
     let mut padded = [0; BLOCK];
     for (to, from) in padded.iter_mut().zip(bytes) {
         *to = *from;
     }
-    feeds_of_block(&padded)
+    line_feed_mask_of_block(&padded)
 }
 
 #[inline(always)]
-fn feeds_of_block(block: &[u8; BLOCK]) -> u64 {
+fn line_feed_mask_of_block(block: &[u8; BLOCK]) -> u64 {
     let feed = u8x16::splat(b'\n');
     let (parts, _) = block.as_chunks::<16>();
     parts.iter().rev().fold(0, |marks, part| {
@@ -120,14 +120,14 @@ pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Opt
         }
         None => find_in_short(haystack, needles),
     };
-    step(found.map_or(haystack.len(), |index| index + 1));
+    count_bytes_read(found.map_or(haystack.len(), |index| index + 1));
     found
 }
 
 /// Returns a bit mask of the positions of `needle`; the lowest bit is the first byte. Returns
 /// `None` unless there are 16 to 128 bytes, none of which is one of `others`.
 #[inline(always)]
-pub(crate) fn marks_alone<const N: usize>(
+pub(crate) fn mask_unless_any<const N: usize>(
     haystack: &[u8],
     needle: u8,
     others: [u8; N],
@@ -136,7 +136,7 @@ pub(crate) fn marks_alone<const N: usize>(
         return None;
     }
     let last = haystack.last_chunk::<16>()?;
-    step(haystack.len());
+    count_bytes_read(haystack.len());
     let mut found = u8x16::ZERO;
     let mut marks_of = |part: &[u8; 16]| {
         let part = u8x16::new(*part);
@@ -199,7 +199,7 @@ fn first_of<const N: usize>(part: [u8; 16], needles: [u8; N]) -> Option<usize> {
 #[inline]
 pub(crate) fn find_where(haystack: &[u8], mut wanted: impl FnMut(u8) -> bool) -> Option<usize> {
     let found = haystack.iter().position(|byte| wanted(*byte));
-    step(found.map_or(haystack.len(), |index| index + 1));
+    count_bytes_read(found.map_or(haystack.len(), |index| index + 1));
     found
 }
 
@@ -207,7 +207,7 @@ pub(crate) fn find_where(haystack: &[u8], mut wanted: impl FnMut(u8) -> bool) ->
 #[inline]
 pub(crate) fn find_last_where(haystack: &[u8], wanted: impl Fn(u8) -> bool) -> Option<usize> {
     let found = haystack.iter().rposition(|byte| wanted(*byte));
-    step(found.map_or(haystack.len(), |index| haystack.len() - index));
+    count_bytes_read(found.map_or(haystack.len(), |index| haystack.len() - index));
     found
 }
 
@@ -216,7 +216,7 @@ pub(crate) fn find_last_where(haystack: &[u8], wanted: impl Fn(u8) -> bool) -> O
 pub(crate) fn find_last_of_three(haystack: &[u8], wanted: [u8; 3]) -> Option<usize> {
     let [one, two, three] = wanted;
     let found = memchr::memrchr3(one, two, three, haystack);
-    step(found.map_or(haystack.len(), |index| haystack.len() - index));
+    count_bytes_read(found.map_or(haystack.len(), |index| haystack.len() - index));
     found
 }
 
@@ -261,7 +261,7 @@ pub(crate) fn find_end_quote(quoted: &[u8]) -> Option<usize> {
             return Some(offset + index);
         }
         // The byte after a backslash is part of the string.
-        step(2);
+        count_bytes_read(2);
         offset += index + 2;
     }
 }
@@ -339,7 +339,7 @@ pub(crate) fn trim_end(bytes: &[u8]) -> &[u8] {
 
 /// Reads decimal digits only; `None` if there are none or the number does not fit.
 pub(crate) fn number(digits: &[u8]) -> Option<u32> {
-    step(digits.len());
+    count_bytes_read(digits.len());
     if digits.is_empty() {
         return None;
     }

@@ -40,7 +40,7 @@ impl<'a> Via<'a> {
     /// before names, or parameters that begin like `maddr` or like a second branch.
     #[inline]
     fn plain_branch_of(value: &'a [u8]) -> Option<&'a [u8]> {
-        let mut semicolon_mask = scan::marks_alone(value, b';', [b',', b'"', b'%'])?;
+        let mut semicolon_mask = scan::mask_unless_any(value, b';', [b',', b'"', b'%'])?;
         let mut branch = None;
         while semicolon_mask != 0 {
             let start = semicolon_mask.trailing_zeros() as usize + 1;

@@ -9,18 +9,18 @@ use std::io;
 use pcap::{Active, BpfProgram, Capture};
 use socket2::{SockFilter, SockRef};
 
-use super::SHORT;
+use super::SHORT_SNAPLEN;
 use crate::frame::Frame;
 
 /// The bit that the port filter sets in the mark of a forged packet.
 const FORGED: u32 = 0x0010_0000;
 /// The maximum number of bytes that are captured of a marked frame. A shorter one loses its last
 /// byte.
-const CUT: u32 = 1_800;
+const MARKED_SNAPLEN: u32 = 1_800;
 /// Bytes of a VLAN tag, which libpcap puts back after the cut.
-const TAG: u32 = 4;
+const VLAN_TAG_BYTES: u32 = 4;
 /// `SKF_AD_OFF + SKF_AD_MARK` (linux/filter.h): the offset at which a filter finds the mark.
-const MARK: u32 = 0xffff_f014;
+const MARK_OFFSET: u32 = 0xffff_f014;
 
 // Operations of classic BPF (linux/bpf_common.h).
 const LOAD_NUMBER: u16 = 0x00;
@@ -35,21 +35,21 @@ const LOAD_LENGTH: u16 = 0x80;
 
 /// The instructions that run after libpcap's program has accepted a frame.
 const TAIL: [SockFilter; 8] = [
-    SockFilter::new(LOAD_WORD, 0, 0, MARK),
+    SockFilter::new(LOAD_WORD, 0, 0, MARK_OFFSET),
     SockFilter::new(IF_BITS, 0, 5, FORGED),
     SockFilter::new(LOAD_LENGTH, 0, 0, 0),
     SockFilter::new(SUBTRACT, 0, 0, 1),
-    SockFilter::new(IF_GREATER, 0, 1, CUT),
-    SockFilter::new(LOAD_NUMBER, 0, 0, CUT),
+    SockFilter::new(IF_GREATER, 0, 1, MARKED_SNAPLEN),
+    SockFilter::new(LOAD_NUMBER, 0, 0, MARKED_SNAPLEN),
     SockFilter::new(RETURN_LOADED, 0, 0, 0),
-    SockFilter::new(RETURN_NUMBER, 0, 0, SHORT.unsigned_abs()),
+    SockFilter::new(RETURN_NUMBER, 0, 0, SHORT_SNAPLEN.unsigned_abs()),
 ];
 
 /// Whether a frame was marked as forged. It must come from a [`super::LiveCapture`] that watches
 /// with `has_marks`.
 #[inline]
 pub fn is_marked(frame: &Frame<'_>) -> bool {
-    frame.bytes.len() < frame.original_length as usize && frame.bytes.len() <= (CUT + TAG) as usize
+    frame.bytes.len() < frame.original_length as usize && frame.bytes.len() <= (MARKED_SNAPLEN + VLAN_TAG_BYTES) as usize
 }
 
 /// Gives the kernel this program for Ethernet frames, extended so that it cuts marked ones.

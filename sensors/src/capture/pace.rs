@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 const WINDOW: Duration = Duration::from_millis(1);
 /// The number of frames in one window that counts as load: more than one registration with its
 /// challenge.
-const BUSY: u32 = 6;
+const BUSY_FRAMES: u32 = 6;
 /// The pause at the start of a load.
 const SHORT_PAUSE: Duration = Duration::from_micros(500);
 /// The pause under sustained load. It delays a block by half a millisecond on average.
@@ -22,13 +22,13 @@ const LONG_PAUSE: Duration = Duration::from_millis(1);
 const CALM_PAUSE: Duration = Duration::from_millis(2);
 /// How long load does not count as calm after an alarm. The slowest guesser needs this long to
 /// reach the limit per minute.
-const ALARMED: Duration = Duration::from_secs(60);
+const ALARM_DURATION: Duration = Duration::from_secs(60);
 /// The number of frames that a calm pause aims to collect. It is a small part of the buffer, in
 /// case the load jumps.
 const BATCH: u32 = 256;
 /// The numbers of consecutive pauses after which load counts as sustained, and as calm.
-const LASTING: u32 = 100;
-const CALM: u32 = 200;
+const SUSTAINED_AFTER_PAUSES: u32 = 100;
+const CALM_AFTER_PAUSES: u32 = 200;
 
 #[derive(Debug, Default)]
 pub(super) struct Pace {
@@ -38,11 +38,11 @@ pub(super) struct Pace {
     /// The number of frames in the previous window, if that window has just ended.
     before: u32,
     /// Frames since the last wait.
-    news: u32,
+    frames_since_wait: u32,
     pauses: u32,
     last_pause: Duration,
     /// The capture time at which a source last reached a limit or came near one.
-    alarmed: Option<Timestamp>,
+    alarmed_at: Option<Timestamp>,
 }
 
 impl Pace {
@@ -57,28 +57,28 @@ impl Pace {
             self.frames = 0;
         }
         self.frames = self.frames.saturating_add(1);
-        self.news = self.news.saturating_add(1);
+        self.frames_since_wait = self.frames_since_wait.saturating_add(1);
     }
 
     /// Keeps the next pauses short, because a source has reached a limit or is near one.
     pub(super) fn hurry(&mut self) {
-        self.alarmed = Some(self.since);
+        self.alarmed_at = Some(self.since);
     }
 
     /// How long to pause now that all frames are read; `None`: wake for the next frame.
     pub(super) fn pause(&mut self) -> Option<Duration> {
-        let new_frames = std::mem::take(&mut self.news);
-        if new_frames == 0 || self.frames.max(self.before) < BUSY {
+        let new_frames = std::mem::take(&mut self.frames_since_wait);
+        if new_frames == 0 || self.frames.max(self.before) < BUSY_FRAMES {
             self.pauses = 0;
             return None;
         }
         self.pauses = self.pauses.saturating_add(1);
-        self.last_pause = if self.pauses <= LASTING {
+        self.last_pause = if self.pauses <= SUSTAINED_AFTER_PAUSES {
             SHORT_PAUSE
-        } else if self.pauses <= CALM
+        } else if self.pauses <= CALM_AFTER_PAUSES
             || self
-                .alarmed
-                .is_some_and(|at| self.since.since(at) < ALARMED)
+                .alarmed_at
+                .is_some_and(|at| self.since.since(at) < ALARM_DURATION)
         {
             LONG_PAUSE
         } else {
@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn a_pause_without_a_frame_ends_the_load() {
         let mut pace = Pace::default();
-        for _ in 0..BUSY {
+        for _ in 0..BUSY_FRAMES {
             pace.note(Timestamp::from_seconds(9));
         }
         assert_eq!([pace.pause(), pace.pause()], [Some(SHORT_PAUSE), None]);

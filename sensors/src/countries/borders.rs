@@ -10,12 +10,12 @@
 use log_format::event::Country;
 
 /// The number of borders between two indexed ones. A lookup reads half as many on average.
-const RUN: usize = 32;
+const BORDERS_PER_RUN: usize = 32;
 /// The bytes in which a distance may be stored.
 const WIDTHS: [usize; 4] = [1, 2, 4, 16];
 const LETTERS: u16 = 26;
 /// The number that stands for "no country".
-const NOWHERE: u16 = LETTERS * LETTERS;
+const NO_COUNTRY: u16 = LETTERS * LETTERS;
 
 /// The first address of a range as a number, and the country up to the next border.
 type Border = (u128, Option<Country>);
@@ -33,7 +33,7 @@ pub(super) struct Borders {
 impl Borders {
     /// Reserves all capacity at once. Unused capacity takes no memory, whereas a growing buffer
     /// leaves its earlier allocations behind.
-    pub(super) fn with_room(bytes: usize) -> Self {
+    pub(super) fn with_capacity(bytes: usize) -> Self {
         Self {
             bytes: Vec::with_capacity(bytes),
             ..Self::default()
@@ -46,7 +46,7 @@ impl Borders {
         if self.last.is_some_and(|(_, before)| before == country) {
             return;
         }
-        if self.count.is_multiple_of(RUN) {
+        if self.count.is_multiple_of(BORDERS_PER_RUN) {
             self.firsts.push(first);
             self.offsets.push(self.bytes.len());
         }
@@ -81,7 +81,7 @@ impl Borders {
 
     /// The first and last address of every range of wanted countries, in order; `end` is the
     /// highest address of the family.
-    pub(super) fn stretches(
+    pub(super) fn wanted_ranges(
         &self,
         end: u128,
         wanted: impl Fn(Country) -> bool,
@@ -128,10 +128,10 @@ impl Borders {
 fn number_of(country: Option<Country>) -> u16 {
     let letters =
         country.map(|country| <[u8; 2]>::from(country).map(|letter| u16::from(letter - b'A')));
-    letters.map_or(NOWHERE, |[high, low]| high * LETTERS + low)
+    letters.map_or(NO_COUNTRY, |[high, low]| high * LETTERS + low)
 }
 
-/// Decodes a country. [`NOWHERE`] gives `None`, because it begins with the character after Z.
+/// Decodes a country. [`NO_COUNTRY`] gives `None`, because it begins with the character after Z.
 fn country_of(number: u16) -> Option<Country> {
     Country::try_from([number / LETTERS, number % LETTERS].map(|letter| b'A' + letter as u8)).ok()
 }
@@ -162,7 +162,7 @@ mod tests {
             for (first, country) in plain.iter() { borders.push(*first, *country); }
             let expected = |plain: &BTreeMap<u128, _>, address| *plain.range(..=address).next_back()?.1;
             let is_wanted = |country| Some(country) != Country::read("DE");
-            let stretches = borders.stretches(u128::MAX, is_wanted);
+            let stretches = borders.wanted_ranges(u128::MAX, is_wanted);
             for address in plain.keys().flat_map(|first| [first.wrapping_sub(1), *first]).chain([0, u128::MAX]) {
                 let country: Option<Country> = expected(&plain, address);
                 prop_assert_eq!(borders.country_of(address), country);

@@ -27,7 +27,7 @@ pub fn database(networks: &[(IpNet, &str)], built_at: Timestamp) -> Vec<u8> {
     for (network, country) in networks {
         let index = number(data.len());
         data.extend(map(&[("country_code", text(country))]));
-        enter(&mut nodes, network, Record::Data(index));
+        insert_network(&mut nodes, network, Record::Data(index));
     }
     let count = number(nodes.len());
     let record = |record: &Record| match record {
@@ -65,7 +65,7 @@ pub fn database(networks: &[(IpNet, &str)], built_at: Timestamp) -> Vec<u8> {
 }
 
 /// Adds a network to the tree.
-fn enter(nodes: &mut Vec<[Record; 2]>, network: &IpNet, data: Record) {
+fn insert_network(nodes: &mut Vec<[Record; 2]>, network: &IpNet, data: Record) {
     let network = match network {
         IpNet::V6(network) => *network,
         IpNet::V4(v4) => {

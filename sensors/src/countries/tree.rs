@@ -29,7 +29,7 @@ pub(super) struct Endless;
 
 /// A subtree.
 #[derive(Clone, Copy)]
-pub(super) struct Part {
+pub(super) struct Subtree {
     pub(super) record: u32,
     /// The first address of the subtree, as a number.
     pub(super) first: u128,
@@ -39,9 +39,9 @@ pub(super) struct Part {
 
 impl Tree<'_> {
     /// Calls `each` for every IPv4 network in order.
-    pub(super) fn each_v4(&self, each: impl FnMut(Part)) -> Result<(), Endless> {
+    pub(super) fn each_v4(&self, each: impl FnMut(Subtree)) -> Result<(), Endless> {
         self.each(
-            Part {
+            Subtree {
                 record: self.v4(),
                 first: 0,
                 open: u32::BITS,
@@ -53,13 +53,13 @@ impl Tree<'_> {
 
     /// Calls `each` for every IPv6 network in order. A network that contains all of IPv4 is passed
     /// as a whole, and its record is a node.
-    pub(super) fn each_v6(&self, each: impl FnMut(Part)) -> Result<(), Endless> {
+    pub(super) fn each_v6(&self, each: impl FnMut(Subtree)) -> Result<(), Endless> {
         if !self.has_v6 {
             return Ok(());
         }
         let v4 = Some(self.v4()).filter(|record| *record < self.nodes);
         self.each(
-            Part {
+            Subtree {
                 record: 0,
                 first: 0,
                 open: u128::BITS,
@@ -71,14 +71,14 @@ impl Tree<'_> {
 
     fn each(
         &self,
-        whole: Part,
+        whole: Subtree,
         alias: Option<u32>,
-        mut each: impl FnMut(Part),
+        mut each: impl FnMut(Subtree),
     ) -> Result<(), Endless> {
         let mut stack = vec![whole];
         let mut steps = 0;
         while let Some(
-            part @ Part {
+            part @ Subtree {
                 record,
                 first,
                 open: host_bits,
@@ -95,12 +95,12 @@ impl Tree<'_> {
             }
             let host_bits = host_bits.checked_sub(1).ok_or(Endless)?;
             let [zero, one] = self.node(record);
-            stack.push(Part {
+            stack.push(Subtree {
                 record: one,
                 first: first | (1 << host_bits),
                 open: host_bits,
             });
-            stack.push(Part {
+            stack.push(Subtree {
                 record: zero,
                 first,
                 open: host_bits,

@@ -19,7 +19,7 @@ const MIN_COUNTRIES: usize = 20;
 const MAX_CHANGED_PERCENT: usize = 20;
 /// How far a database's build time may be ahead of this host's clock, since clocks and time zones
 /// differ.
-const AHEAD: Duration = Duration::from_secs(24 * 3_600);
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(24 * 3_600);
 /// The golden ratio in 32 bits. Its multiples are evenly spread over all numbers.
 const GOLDEN: u32 = 0x9e37_79b9;
 /// The IPv6 prefixes of the five regional registries.
@@ -57,7 +57,7 @@ impl Countries {
     /// checked last, because an administrator can override it.
     pub fn examine(&self, current: Option<&Self>, now: Timestamp) -> Result<(), Unsuitable> {
         let built_at = self.built_at();
-        if now.after(AHEAD) < built_at {
+        if now.after(MAX_CLOCK_SKEW) < built_at {
             return Err(Unsuitable::FromFuture { built_at });
         }
         let mut countries: Vec<Country> =

@@ -43,7 +43,7 @@ impl Accounts {
 
     /// Notes a source that was rejected with this account. Returns whether the account has just
     /// come under attack.
-    pub(crate) fn rejected(
+    pub(crate) fn record_rejection(
         &mut self,
         account: u64,
         source: Subject,
@@ -151,14 +151,14 @@ mod tests {
         let mut accounts = Accounts::new();
         let at = |hours: u64| Timestamp::from_seconds(1_000_000 + hours * 3_600);
         for number in 1..=4 {
-            assert!(!accounts.rejected(7, source(number), LIMIT, at(0)));
+            assert!(!accounts.record_rejection(7, source(number), LIMIT, at(0)));
             assert!(
-                !accounts.rejected(7, source(number), LIMIT, at(0)),
+                !accounts.record_rejection(7, source(number), LIMIT, at(0)),
                 "the same source again"
             );
         }
         assert!(!accounts.is_under_attack(7, LIMIT, at(1)));
-        assert!(accounts.rejected(7, source(5), LIMIT, at(1)));
+        assert!(accounts.record_rejection(7, source(5), LIMIT, at(1)));
         assert!(accounts.is_under_attack(7, LIMIT, at(1)));
         assert!(!accounts.is_under_attack(8, LIMIT, at(1)));
         assert!(
@@ -172,7 +172,7 @@ mod tests {
         let mut accounts = Accounts::new();
         let at = Timestamp::from_seconds(1_000_000);
         for number in 1..=5 {
-            accounts.rejected(7, source(number), LIMIT, at);
+            accounts.record_rejection(7, source(number), LIMIT, at);
         }
         assert!(!accounts.is_in_use(7, at));
         accounts.succeeded(7, source(3), at);

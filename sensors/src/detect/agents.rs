@@ -9,7 +9,7 @@ use crate::table::Fill;
 
 /// Maximum number of names; further ones are not stored. Invented names can fill this list, but
 /// detection does not depend on it.
-const MOST: usize = 4_096;
+const MAX_AGENTS: usize = 4_096;
 
 /// The id of a user agent's name; 0 means no name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -33,7 +33,7 @@ impl Agents {
     pub(crate) fn fill(&self) -> Fill {
         Fill {
             held: self.names.len(),
-            capacity: MOST,
+            capacity: MAX_AGENTS,
         }
     }
 
@@ -45,7 +45,7 @@ impl Agents {
         if let Some(known) = self.ids.get(&hash) {
             return *known;
         }
-        if self.names.len() >= MOST {
+        if self.names.len() >= MAX_AGENTS {
             return AgentId::default();
         }
         self.names.push(Text::new(agent));
@@ -96,6 +96,6 @@ mod tests {
         let numbered = (0..10_000)
             .filter(|number: &u32| !agents.id(Some(&number.to_le_bytes())).is_none())
             .count();
-        assert_eq!(numbered, MOST);
+        assert_eq!(numbered, MAX_AGENTS);
     }
 }

@@ -94,7 +94,7 @@ impl Attempt {
     /// either, so nothing that would exempt one of them is kept: a guesser would send its own valid
     /// registration last.
     #[cold]
-    pub(crate) fn beside(self, earlier: &Self, key: Key) -> Self {
+    pub(crate) fn merged_with(self, earlier: &Self, key: Key) -> Self {
         let account = key
             .hash(Purpose::Account)
             .long(self.account)

@@ -21,9 +21,9 @@ const FEW_AUTH_FAILURES: usize = 4;
 /// as stale devices. Further accounts are counted together.
 pub(super) const MAX_TRACKED_ACCOUNTS: usize = 8;
 /// The maximum number of different accounts that are distinguished within an hour.
-pub(super) const NAMES: usize = 32;
+pub(super) const MAX_DISTINCT_ACCOUNTS: usize = 32;
 /// The whole IPv6 /64 is blamed once this many of its addresses have failed.
-const HOSTS: usize = 4;
+const HOSTS_TO_BLAME_NETWORK: usize = 4;
 /// Mean gap of a stale device: 10 s for six tries a minute, less a little for network jitter.
 pub(super) const STEADY_GAP: Duration = Duration::from_millis(9_500);
 /// The shortest time after which a phone or a person tries again when a request was refused.
@@ -42,18 +42,18 @@ pub(super) const STEADY_TRIES: u32 = 5;
 const TRUNK_GAP: Duration = Duration::from_millis(1_900);
 /// The limits on the number of gaps and on the length of one, chosen so that their sum fits into 32
 /// bits.
-const MOST_GAPS: u32 = 1_000;
+const MAX_GAPS: u32 = 1_000;
 const LONGEST_GAP_MILLIS: u32 = 3_600_000;
-const _: () = assert!(MOST_GAPS as u64 * LONGEST_GAP_MILLIS as u64 <= u32::MAX as u64);
+const _: () = assert!(MAX_GAPS as u64 * LONGEST_GAP_MILLIS as u64 <= u32::MAX as u64);
 
 /// A source with failed authentications.
 #[derive(Default, Clone)]
-pub(super) struct Striker {
+pub(super) struct FailingSource {
     /// Failed authentications within the minute, oldest first.
     auth_failures: VecDeque<AuthFailure>,
     /// At most [`MAX_TRACKED_ACCOUNTS`] entries, and one for all further accounts.
     by_account: Vec<AccountFailures>,
-    /// The different accounts whose password was wrong since `named_at`, at most [`NAMES`].
+    /// The different accounts whose password was wrong since `named_at`, at most [`MAX_DISTINCT_ACCOUNTS`].
     names: Vec<u32>,
     named_at: Timestamp,
     hosts: Vec<u64>,
@@ -211,7 +211,7 @@ impl Sum {
     }
 }
 
-impl Striker {
+impl FailingSource {
     /// Adds a failure and returns it; `None` if it repeats the last one, seen again after address
     /// translation. At most `capacity` failures are kept. If `keeps_proven`, unproven ones cannot
     /// evict proven ones.
@@ -357,7 +357,7 @@ impl Striker {
                 .clone()
                 .any(|(_, tracked)| tracked.account == account)
         {
-            return Some(self.enter(AccountFailures::new(account, auth_failure)));
+            return Some(self.find_or_insert(AccountFailures::new(account, auth_failure)));
         }
         let is_evictable = |tracked: &AccountFailures| {
             !tracked.is_within(Span::Hour, auth_failure.at)
@@ -367,10 +367,10 @@ impl Striker {
             .filter(|(_, tracked)| is_evictable(tracked))
             .min_by_key(|(_, tracked)| tracked.last)
         else {
-            return Some(self.enter(AccountFailures::new(None, auth_failure)));
+            return Some(self.find_or_insert(AccountFailures::new(None, auth_failure)));
         };
         let evicted = self.by_account.swap_remove(index);
-        let others = self.enter(AccountFailures {
+        let others = self.find_or_insert(AccountFailures {
             port: evicted.port,
             ..AccountFailures::new(None, auth_failure)
         });
@@ -382,11 +382,11 @@ impl Striker {
             [Span::Hour, Span::Day].map(|span| evicted.sum(span, auth_failure.at)),
             auth_failure.at,
         );
-        Some(self.enter(AccountFailures::new(account, auth_failure)))
+        Some(self.find_or_insert(AccountFailures::new(account, auth_failure)))
     }
 
     /// The index of the entry for the account of `new`, which is added if there is none.
-    fn enter(&mut self, new: AccountFailures) -> usize {
+    fn find_or_insert(&mut self, new: AccountFailures) -> usize {
         let index = self
             .by_account
             .iter()
@@ -420,7 +420,7 @@ impl Striker {
             self.names = Vec::new();
             self.named_at = auth_failure.at;
         }
-        if self.names.len() < NAMES
+        if self.names.len() < MAX_DISTINCT_ACCOUNTS
             && !self.names.contains(&auth_failure.name)
             && !auth_failure.is_step()
         {
@@ -430,7 +430,7 @@ impl Striker {
 
     pub(super) fn note_host(&mut self, source: IpAddr) {
         if let Some(host) = Subject::host(source)
-            && self.hosts.len() < HOSTS
+            && self.hosts.len() < HOSTS_TO_BLAME_NETWORK
             && !self.hosts.contains(&host)
         {
             self.hosts.push(host);
@@ -532,13 +532,13 @@ impl Striker {
         };
         port.is_some()
             && gaps.count + 1 >= STEADY_TRIES
-            && gaps.are_over(TRUNK_GAP, Duration::ZERO)
+            && gaps.mean_is_at_least(TRUNK_GAP, Duration::ZERO)
             && gaps.are_even()
     }
 
     /// The scope of the whole source: its address, or the /64 if it uses many addresses.
-    pub(super) fn whole(&self) -> Scope {
-        if self.hosts.len() >= HOSTS {
+    pub(super) fn whole_source_scope(&self) -> Scope {
+        if self.hosts.len() >= HOSTS_TO_BLAME_NETWORK {
             Scope::Prefix(Subject::OWN)
         } else {
             Scope::Address
@@ -590,7 +590,7 @@ impl AccountFailures {
         self.pace = match self.gaps.count + 1 {
             _ if !is_one_device
                 || recent > STEADY_PER_MINUTE
-                || !self.gaps.are_over(STEADY_GAP, LATE_TRY) =>
+                || !self.gaps.mean_is_at_least(STEADY_GAP, LATE_TRY) =>
             {
                 Pace::Guessing
             }
@@ -648,12 +648,12 @@ impl Gaps {
         let millis = u32::try_from(gap.as_millis())
             .unwrap_or(u32::MAX)
             .min(LONGEST_GAP_MILLIS);
-        let is_pause = self.are_over(STEADY_GAP, LATE_TRY)
+        let is_pause = self.mean_is_at_least(STEADY_GAP, LATE_TRY)
             && self
                 .sum
                 .checked_div(self.count)
                 .is_some_and(|mean| mean * PAUSE_FACTOR < millis);
-        if self.count >= MOST_GAPS || is_pause {
+        if self.count >= MAX_GAPS || is_pause {
             return;
         }
         self.count += 1;
@@ -662,7 +662,7 @@ impl Gaps {
     }
 
     /// Whether the mean gap is at least `gap`, after `slack` is added to their sum.
-    fn are_over(&self, gap: Duration, slack: Duration) -> bool {
+    fn mean_is_at_least(&self, gap: Duration, slack: Duration) -> bool {
         gap * self.count <= Duration::from_millis(self.sum.into()) + slack
     }
 

@@ -9,9 +9,9 @@ use std::net::IpAddr;
 use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
-use super::auth_failures::{AuthFailure, Pace, Span, Striker};
+use super::auth_failures::{AuthFailure, Pace, Span, FailingSource};
 use super::budgets::{ALL, BudgetCheck, Limits, MAX_LIMIT, SourceFacts, Triggered};
-use super::crowds::TOGETHER;
+use super::crowds::CROWD_LIMIT_FACTOR;
 use super::deltas::{Deltas, Rejection};
 use super::meter::Sliding;
 use super::office::Port;
@@ -34,13 +34,13 @@ const NETWORK_CAPACITY: usize = 16_384;
 /// unknown source's.
 const NETWORKS: [(u8, u32); 2] = [(56, 3), (48, 10)];
 /// The maximum number of accounts in a report, and the maximum length of each in bytes.
-const NAMED: (usize, usize) = (8, 28);
+const REPORTED_USER_LIMITS: (usize, usize) = (8, 28);
 
 /// The rules and their counters.
 pub(crate) struct BadRegistrations {
     limits: Limits,
-    proven: Table<Subject, Striker>,
-    unproven: Table<Subject, Striker>,
+    proven: Table<Subject, FailingSource>,
+    unproven: Table<Subject, FailingSource>,
     /// The failures of known sources. The key is the source, the victim, and whether several
     /// accounts share the port.
     known: Table<(Subject, Subject, bool), Known>,
@@ -55,7 +55,7 @@ pub(crate) struct BadRegistrations {
 /// The failed authentications of a known source at one victim.
 #[derive(Default)]
 struct Known {
-    striker: Striker,
+    failing_source: FailingSource,
     /// The users of the last failures, the newest last.
     users: Vec<Text>,
 }
@@ -70,7 +70,7 @@ pub(crate) struct Outcome {
     pub(crate) is_new: bool,
     /// The failed authentications may be those of phones that start together, so the verdict should
     /// wait for a success from the same source.
-    pub(crate) waits: bool,
+    pub(crate) awaits_success: bool,
     /// A known source has as many unproven failed authentications as an unknown source may have.
     pub(crate) may_be_forged: bool,
     /// The account is a stale device.
@@ -78,9 +78,9 @@ pub(crate) struct Outcome {
     /// Rejected passwords of the source within a day.
     pub(crate) failures: u32,
     /// No account has failed twice within the minute.
-    pub(crate) are_first: bool,
+    pub(crate) has_only_first_failures: bool,
     /// The source has used a quarter of its per-minute budget.
-    pub(crate) is_near: bool,
+    pub(crate) is_near_limit: bool,
 }
 
 impl BadRegistrations {
@@ -131,9 +131,9 @@ impl BadRegistrations {
         };
         let capacity = limits
             .minute
-            .saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(TOGETHER));
+            .saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(CROWD_LIMIT_FACTOR));
         let failing_source = if facts.is_known {
-            &mut self.known_at(ends, facts)?.striker
+            &mut self.known_at(ends, facts)?.failing_source
         } else {
             self.unknown_source(source, auth_failure.strength)?
         };
@@ -162,21 +162,21 @@ impl BadRegistrations {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
             is_new,
-            waits: triggered.is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
+            awaits_success: triggered.is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
             may_be_forged: recent
                 .is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
             failures: failing_source.sum(ALL, Span::Day, auth_failure.at).all(),
-            are_first: failing_source
+            has_only_first_failures: failing_source
                 .recent()
                 .all(|auth_failure| !auth_failure.is_repeated()),
-            is_near: limits.minute as usize <= 4 * failing_source.recent().count(),
+            is_near_limit: limits.minute as usize <= 4 * failing_source.recent().count(),
         };
         // The leader's sum and the budgets of networks block whole addresses, so they only get
         // failures that could block the whole address here too.
         if facts.is_known
             || !is_new
-            || outcome.waits
+            || outcome.awaits_success
             || budget_check.are_stale_devices(Span::Minute)
         {
             return Some(outcome);
@@ -208,7 +208,7 @@ impl BadRegistrations {
             && !auth_failure.is_step()
         {
             outcome.triggered = self
-                .auth_failure_networks(source, limits, auth_failure.at)
+                .count_for_networks(source, limits, auth_failure.at)
                 .filter(|triggered| is_on(triggered.rule));
         }
         Some(outcome)
@@ -216,7 +216,7 @@ impl BadRegistrations {
 
     /// Counts a failed authentication for the networks around its source, up to the first whose
     /// budget is used up.
-    fn auth_failure_networks(
+    fn count_for_networks(
         &mut self,
         source: IpAddr,
         limits: Limits,
@@ -244,7 +244,7 @@ impl BadRegistrations {
                 evidence: Evidence::Proven,
                 count,
                 scope,
-                most: max_sanction,
+                max_sanction,
             })
         })
     }
@@ -260,12 +260,12 @@ impl BadRegistrations {
         let Some(Known { users, .. }) = self.known_at(ends, facts) else {
             return &[];
         };
-        let user = Text::new(user.get(..NAMED.1).unwrap_or(user));
+        let user = Text::new(user.get(..REPORTED_USER_LIMITS.1).unwrap_or(user));
         users.retain(|other| *other != user);
         if !user.is_empty() {
             users.push(user);
         }
-        users.drain(..users.len().saturating_sub(NAMED.0));
+        users.drain(..users.len().saturating_sub(REPORTED_USER_LIMITS.0));
         users
     }
 
@@ -291,7 +291,7 @@ impl BadRegistrations {
         }
         for pair in [false, true].map(|is_shared| (subject, Subject::of(victim), is_shared)) {
             let Some(Known {
-                striker: failing_source,
+                failing_source,
                 ..
             }) = self.known.get_mut(&pair)
             else {
@@ -358,7 +358,7 @@ impl BadRegistrations {
 
     /// Returns the entry of an unknown source, created if necessary. The first proven failed
     /// authentication moves it to the proven sources.
-    fn unknown_source(&mut self, source: IpAddr, strength: Strength) -> Option<&mut Striker> {
+    fn unknown_source(&mut self, source: IpAddr, strength: Strength) -> Option<&mut FailingSource> {
         let subject = Subject::of(source);
         if self.proven.get(&subject).is_some() {
             return self.proven.entry(subject);
@@ -385,7 +385,7 @@ impl BadRegistrations {
             self.known.insert(
                 pair,
                 Known {
-                    striker: failing_source,
+                    failing_source,
                     users: Vec::new(),
                 },
             );

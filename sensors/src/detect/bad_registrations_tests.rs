@@ -43,7 +43,7 @@ fn at(milliseconds: u64) -> Timestamp {
 }
 
 /// A proven wrong password from port 5060.
-fn wrong(account: u64, milliseconds: u64) -> AuthFailure {
+fn wrong_password(account: u64, milliseconds: u64) -> AuthFailure {
     AuthFailure {
         at: at(milliseconds),
         account: account as u32,
@@ -75,9 +75,9 @@ fn verdicts(
     let mut found_verdicts = Vec::<(u32, Triggered)>::new();
     for (auth_failure, number) in auth_failures.into_iter().zip(1..) {
         let outcome = outcome(&mut rule, auth_failure, facts);
-        let kind = |triggered: &Triggered| (triggered.scope, triggered.evidence, triggered.most);
+        let kind = |triggered: &Triggered| (triggered.scope, triggered.evidence, triggered.max_sanction);
         let is_new = |new: &Triggered| {
-            !outcome.waits
+            !outcome.awaits_success
                 && found_verdicts
                     .iter()
                     .all(|(_, known)| kind(known) != kind(new))
@@ -99,7 +99,7 @@ fn drops(
     auth_failures: impl IntoIterator<Item = AuthFailure>,
 ) -> Vec<(u32, Option<Scope>)> {
     let dropped =
-        |triggered: Triggered| (triggered.most != Sanction::Observe).then_some(triggered.scope);
+        |triggered: Triggered| (triggered.max_sanction != Sanction::Observe).then_some(triggered.scope);
     verdicts(facts, auth_failures)
         .into_iter()
         .map(|(number, triggered)| (number, dropped(triggered)))
@@ -113,7 +113,7 @@ fn evidences(strengths: &[Strength]) -> Vec<(u32, Evidence)> {
         .zip(0..)
         .map(|(kind, iteration)| AuthFailure {
             strength: *kind,
-            ..wrong(1, iteration * 1_000)
+            ..wrong_password(1, iteration * 1_000)
         });
     verdicts(UNKNOWN_SOURCE, auth_failures)
         .into_iter()
@@ -125,7 +125,7 @@ fn evidences(strengths: &[Strength]) -> Vec<(u32, Evidence)> {
 fn from_new_ports(count: u16) -> impl Iterator<Item = AuthFailure> {
     (0..count).map(|iteration| AuthFailure {
         port: 30_000 + iteration,
-        ..wrong(1, iteration.into())
+        ..wrong_password(1, iteration.into())
     })
 }
 
@@ -153,7 +153,7 @@ fn a_few_replayed_proofs_among_forged_auth_failures_prove_nothing() {
 #[test]
 fn auth_failures_older_than_a_minute_do_not_count() {
     for (gap, expected) in [(6_667, None), (6_666, Some(Rule::BadRegistrations))] {
-        let triggered = verdicts(UNKNOWN_SOURCE, (0..29).map(|number| wrong(1, number * gap)));
+        let triggered = verdicts(UNKNOWN_SOURCE, (0..29).map(|number| wrong_password(1, number * gap)));
         assert_eq!(
             triggered.first().map(|(_, triggered)| triggered.rule),
             expected,
@@ -168,11 +168,11 @@ fn a_success_clears_its_own_account_only() {
     {
         let mut rule = rule();
         for number in 0..9 {
-            let _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE);
+            let _ = outcome(&mut rule, wrong_password(1, number), UNKNOWN_SOURCE);
         }
         rule.clear((SOURCE, VICTIM), account, account, is_registered);
         assert_eq!(
-            outcome(&mut rule, wrong(1, 10), UNKNOWN_SOURCE).failures,
+            outcome(&mut rule, wrong_password(1, 10), UNKNOWN_SOURCE).failures,
             left + 1,
             "{account} {is_registered}"
         );
@@ -183,12 +183,12 @@ fn a_success_clears_its_own_account_only() {
 fn forged_sources_evict_no_proven_one() {
     let mut rule = rule();
     for number in 0..9 {
-        let _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE);
+        let _ = outcome(&mut rule, wrong_password(1, number), UNKNOWN_SOURCE);
     }
     for number in 0..(UNPROVEN_CAPACITY as u32 + 1_000) {
         let forged = AuthFailure {
             strength: Strength::Unproven,
-            ..wrong(1, 20)
+            ..wrong_password(1, 20)
         };
         rule.auth_failure(
             (Ipv4Addr::from_bits(number).into(), VICTIM),
@@ -202,7 +202,7 @@ fn forged_sources_evict_no_proven_one() {
         (UNPROVEN_CAPACITY + 1, 1_000)
     );
     assert!(
-        outcome(&mut rule, wrong(1, 21), UNKNOWN_SOURCE)
+        outcome(&mut rule, wrong_password(1, 21), UNKNOWN_SOURCE)
             .triggered
             .is_some()
     );
@@ -213,7 +213,7 @@ fn forged_sources_evict_no_proven_one() {
 fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> {
     // The gaps are uneven, like the pauses of an attack tool.
     let auth_failures = (0..200).map(|number| {
-        wrong(
+        wrong_password(
             number % accounts,
             number * gap * 1_000 + number % 2 * gap * 700,
         )
@@ -248,7 +248,7 @@ fn slow_guessing_is_seen_in_an_hour_and_very_slow_guessing_in_a_day() {
 
 #[test]
 fn a_stale_phone_is_blocked_by_port_and_not_reported_to_the_cluster() {
-    let auth_failures = || (0..60).map(|number| wrong(1, number * 30_000));
+    let auth_failures = || (0..60).map(|number| wrong_password(1, number * 30_000));
     assert_eq!(
         drops(UNKNOWN_SOURCE, auth_failures()),
         [(30, Some(Scope::AddressPort(5060)))]
@@ -267,7 +267,7 @@ fn a_source_with_known_source_loses_a_port_first_unless_phones_share_it() {
     let port = |port| Some(Scope::AddressPort(port));
     let ten_each = (0..50).map(|iteration| AuthFailure {
         port: 1 + iteration / 10,
-        ..wrong(1, iteration.into())
+        ..wrong_password(1, iteration.into())
     });
     let expected = [
         (10, port(1)),
@@ -277,7 +277,7 @@ fn a_source_with_known_source_loses_a_port_first_unless_phones_share_it() {
         (50, Some(Scope::Address)),
     ];
     assert_eq!(drops(known(Port::Idle), ten_each), expected);
-    let at_one = |port| drops(known(port), (0..400).map(|iteration| wrong(1, iteration)));
+    let at_one = |port| drops(known(port), (0..400).map(|iteration| wrong_password(1, iteration)));
     assert_eq!(at_one(Port::Phone), [(10, port(5060))]);
     assert_eq!(at_one(Port::Trunk), [(10, None), (50, port(5060))]);
     assert_eq!(at_one(Port::Shared), [(10, None)]);
@@ -292,7 +292,7 @@ fn the_networks_of_one_customer_share_larger_budgets() {
                 std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(iteration), 0, 0, 0, 1).into();
             let outcome = rule.auth_failure(
                 (source, VICTIM),
-                wrong(1, iteration.into()),
+                wrong_password(1, iteration.into()),
                 UNKNOWN_SOURCE,
                 |_| true,
             );
@@ -339,7 +339,7 @@ fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_on
 fn the_auth_failures_of_a_known_source_never_reach_the_leader() {
     let mut rule = rule();
     for number in 0..40 {
-        let _ = outcome(&mut rule, wrong(number, number), known(Port::Idle));
+        let _ = outcome(&mut rule, wrong_password(number, number), known(Port::Idle));
     }
     assert_eq!(rule.drain(at(10_000)), []);
 }
@@ -355,7 +355,7 @@ fn the_first_failures_of_many_accounts_wait_within_a_bound() {
         let auth_failures = (0..100).map(|iteration| AuthFailure {
             ambiguity,
             strength,
-            ..wrong(iteration % accounts, iteration * 50)
+            ..wrong_password(iteration % accounts, iteration * 50)
         });
         verdicts(
             SourceFacts {
@@ -388,7 +388,7 @@ fn a_message_counts_once_before_and_after_its_destination_is_translated() {
             (SOURCE, VICTIM),
             AuthFailure {
                 account,
-                ..wrong(1, 0)
+                ..wrong_password(1, 0)
             },
             UNKNOWN_SOURCE,
             |_| true,
@@ -407,7 +407,7 @@ fn unknown_sources_have_few_tries_at_an_account_under_attack() {
         [1, 1, 1, 1, 2, 1]
             .into_iter()
             .zip(0..)
-            .map(|(account, iteration)| wrong(account, iteration))
+            .map(|(account, iteration)| wrong_password(account, iteration))
     };
     let triggered = verdicts(
         SourceFacts {
@@ -441,7 +441,7 @@ fn many_addresses_of_one_64_are_one_attacker() {
         ));
         let outcome = rule.auth_failure(
             (source, VICTIM),
-            wrong(1, number.into()),
+            wrong_password(1, number.into()),
             UNKNOWN_SOURCE,
             |_| true,
         );
@@ -460,7 +460,7 @@ fn if_a_rule_is_off_the_next_one_applies() {
         let is_on = |rule| rule != Rule::BadRegistrations;
         let outcome = rule.auth_failure(
             (SOURCE, VICTIM),
-            wrong(number % 2, number * 100),
+            wrong_password(number % 2, number * 100),
             UNKNOWN_SOURCE,
             is_on,
         );

@@ -14,7 +14,7 @@ use std::num::NonZeroU16;
 
 use log_format::event::{Evidence, Rule, Sanction, Scope};
 
-use super::auth_failures::{AuthFailure, NAMES, Pace, Span, Striker, Sum};
+use super::auth_failures::{AuthFailure, MAX_DISTINCT_ACCOUNTS, Pace, Span, FailingSource, Sum};
 use super::office::Port;
 use super::protected::Neighbours;
 use super::{Ambiguity, Strength};
@@ -56,7 +56,7 @@ impl Limits {
     /// The hourly limit on different failing accounts. It is half the limit on failed
     /// authentications, because phones do not try one account after another.
     pub(super) fn accounts_of_hour(self) -> u32 {
-        self.hour.div_ceil(2).clamp(2, NAMES as u32)
+        self.hour.div_ceil(2).clamp(2, MAX_DISTINCT_ACCOUNTS as u32)
     }
 
     pub(super) const fn rules(self) -> [(Rule, Span, u32); 3] {
@@ -100,12 +100,12 @@ pub(crate) struct Triggered {
     pub(crate) count: u32,
     pub(crate) scope: Scope,
     /// The highest permitted sanction. It is only a report where a drop would hit working phones.
-    pub(crate) most: Sanction,
+    pub(crate) max_sanction: Sanction,
 }
 
 /// Compares the failures of a source with its budget, after a new one was added.
 pub(super) struct BudgetCheck<'a> {
-    pub(super) striker: &'a Striker,
+    pub(super) striker: &'a FailingSource,
     pub(super) auth_failure: AuthFailure,
     pub(super) limits: Limits,
     pub(super) facts: SourceFacts,
@@ -122,7 +122,7 @@ impl BudgetCheck<'_> {
         if self.facts.is_known {
             let cost = |triggered: &Triggered| {
                 (
-                    triggered.most,
+                    triggered.max_sanction,
                     !matches!(triggered.scope, Scope::AddressPort(_)),
                     triggered.evidence,
                 )
@@ -186,21 +186,21 @@ impl BudgetCheck<'_> {
             // Devices that use a new connection for each try have no port to close, and the address
             // may be that of an office whose phones have yet to register.
             true if is_lenient => return None,
-            true => (failing_source.whole(), Sanction::SoftBlock),
+            true => (failing_source.whole_source_scope(), Sanction::SoftBlock),
             false
                 if span == Span::Minute
                     && (auth_failure.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) =>
             {
-                (failing_source.whole(), Sanction::SoftBlock)
+                (failing_source.whole_source_scope(), Sanction::SoftBlock)
             }
-            false => (failing_source.whole(), Sanction::Permanent),
+            false => (failing_source.whole_source_scope(), Sanction::Permanent),
         };
         Some(Triggered {
             rule,
             evidence,
             count,
             scope,
-            most: max_sanction,
+            max_sanction,
         })
     }
 
@@ -224,14 +224,14 @@ impl BudgetCheck<'_> {
         if !self.facts.is_account_attacked {
             return None;
         }
-        let scope = self.striker.whole();
+        let scope = self.striker.whole_source_scope();
         let max_sanction = Sanction::Permanent;
         Some(Triggered {
             rule: Rule::AccountUnderAttack,
             evidence,
             count: sum.all(),
             scope,
-            most: max_sanction,
+            max_sanction,
         })
     }
 
@@ -283,7 +283,7 @@ impl BudgetCheck<'_> {
             evidence: Evidence::Proven,
             count: sum.proven(),
             scope,
-            most: max_sanction,
+            max_sanction,
         };
         if auth_failure.strength != Strength::Proven || !(is_used_up || is_port_due) {
             // Proven and unproven guesses share the budget, or mixing them would double it.
@@ -303,7 +303,7 @@ impl BudgetCheck<'_> {
             Port::Shared => proven(sum, Scope::Address, Sanction::Observe),
             Port::Trunk if !is_used_up => proven(sum, Scope::Address, Sanction::Observe),
             Port::Idle if is_used_up && is_minute && !is_unsure => {
-                proven(source_sum, failing_source.whole(), Sanction::Permanent)
+                proven(source_sum, failing_source.whole_source_scope(), Sanction::Permanent)
             }
             Port::Idle if is_unsure && !is_port_due => {
                 proven(source_sum, Scope::Address, Sanction::Observe)

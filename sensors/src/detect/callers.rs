@@ -14,10 +14,10 @@ use crate::keyed::Key;
 use crate::table::{Fill, Table};
 
 /// How long an answered call counts. A successful authentication counts just as long.
-const LASTS: Duration = Duration::from_secs(24 * 3_600);
+const CALL_VALID_FOR: Duration = Duration::from_secs(24 * 3_600);
 /// The number of answered calls that make a source a trunk. Reaching one or two extensions is not
 /// enough.
-const CALLS: u8 = 3;
+const MIN_TRUNK_CALLS: u8 = 3;
 /// Maximum number of pairs of caller and victim. A victim has few trunks.
 const CAPACITY: usize = 8_192;
 
@@ -57,14 +57,14 @@ impl Callers {
         } else {
             caller.calls.saturating_add(1)
         };
-        caller.until = now.after(LASTS);
+        caller.until = now.after(CALL_VALID_FOR);
         caller.calls = calls;
-        caller.is_due(now)
+        caller.take_due_report(now)
     }
 
     /// Records that the source has long sent OPTIONS to the victim at a steady pace, as trunks do,
     /// so that one answered call is enough. Returns whether to report it as a trunk.
-    pub(crate) fn checks_steadily(
+    pub(crate) fn record_steady_checks(
         &mut self,
         source: IpAddr,
         victim: IpAddr,
@@ -76,8 +76,8 @@ impl Callers {
         caller
             .filter(|caller| now < caller.until)
             .is_some_and(|caller| {
-                caller.calls = caller.calls.max(CALLS);
-                caller.is_due(now)
+                caller.calls = caller.calls.max(MIN_TRUNK_CALLS);
+                caller.take_due_report(now)
             })
     }
 
@@ -88,7 +88,7 @@ impl Callers {
             .entry((Subject::of(source), Subject::of_system(victim, self.key)))
         {
             caller.until = caller.until.max(until);
-            caller.calls = caller.calls.max(CALLS);
+            caller.calls = caller.calls.max(MIN_TRUNK_CALLS);
         }
     }
 
@@ -109,7 +109,7 @@ impl Callers {
         let known = self
             .table
             .get(&(Subject::of(source), Subject::of_system(victim, self.key)));
-        known.is_some_and(|caller| caller.calls >= CALLS && now < caller.until)
+        known.is_some_and(|caller| caller.calls >= MIN_TRUNK_CALLS && now < caller.until)
     }
 
     /// Whether the victim answered any call of the source lately.
@@ -131,10 +131,10 @@ impl Callers {
 
 impl Caller {
     /// Whether the caller should be reported as a trunk now. If so, the next report is scheduled.
-    fn is_due(&mut self, now: Timestamp) -> bool {
-        let is_due = self.calls >= CALLS && self.due_at <= now;
+    fn take_due_report(&mut self, now: Timestamp) -> bool {
+        let is_due = self.calls >= MIN_TRUNK_CALLS && self.due_at <= now;
         if is_due {
-            self.due_at = now.after(LASTS / 2);
+            self.due_at = now.after(CALL_VALID_FOR / 2);
         }
         is_due
     }

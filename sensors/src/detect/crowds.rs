@@ -14,23 +14,23 @@ use std::time::Duration;
 
 use log_format::event::Rule;
 
-use super::auth_failures::{AuthFailure, NAMES, Pace, Span};
+use super::auth_failures::{AuthFailure, MAX_DISTINCT_ACCOUNTS, Pace, Span};
 use super::budgets::{ALL, BudgetCheck, LENIENCE};
 use super::{Ambiguity, Strength};
 
 /// This many failures of different accounts may come from phones that start together.
-const CROWD: usize = 5;
+const MIN_CROWD_FAILURES: usize = 5;
 /// While the verdict waits for a success, such phones may fail this many times the limit.
-pub(super) const TOGETHER: u32 = 3;
+pub(super) const CROWD_LIMIT_FACTOR: u32 = 3;
 /// The longest time from a challenge to a phone's answer, also over a satellite.
 const ROUND_TRIP: Duration = Duration::from_secs(1);
 /// The factor on the limit for steps (harmless rejections before a success) within one
 /// [`ROUND_TRIP`].
-const AT_ONCE: u32 = TOGETHER * LENIENCE;
-/// Replaces [`AT_ONCE`] where the accounts are in use, or the sensor cannot know that yet. It
+const ROUND_TRIP_FACTOR: u32 = CROWD_LIMIT_FACTOR * LENIENCE;
+/// Replaces [`ROUND_TRIP_FACTOR`] where the accounts are in use, or the sensor cannot know that yet. It
 /// applies only to expired nonces: a system refuses those whatever the password is, so a guesser
 /// learns nothing from them.
-const OFFICE_AT_ONCE: u32 = 50;
+const OFFICE_ROUND_TRIP_FACTOR: u32 = 50;
 
 impl BudgetCheck<'_> {
     /// Whether the verdict of this rule should wait for a success.
@@ -40,9 +40,9 @@ impl BudgetCheck<'_> {
         let may_be_start =
             rule == Rule::BadRegistrations || (rule == Rule::SlowGuessing && is_unknown_source);
         let count = self.striker.recent().count();
-        let is_few = count < (self.limits.minute * TOGETHER) as usize;
+        let is_few = count < (self.limits.minute * CROWD_LIMIT_FACTOR) as usize;
         may_be_start
-            && count >= CROWD
+            && count >= MIN_CROWD_FAILURES
             && self.is_within_allowances()
             && (!is_unknown_source || self.has_few_failures())
             && (self.is_at_once() || (is_few && self.keeps_longer_budgets()))
@@ -87,9 +87,9 @@ impl BudgetCheck<'_> {
         } = *self;
         let (since, count) = self.striker.run();
         let factor = if auth_failure.is_in_use || facts.is_system_new {
-            OFFICE_AT_ONCE
+            OFFICE_ROUND_TRIP_FACTOR
         } else {
-            AT_ONCE
+            ROUND_TRIP_FACTOR
         };
         let is_wrong_password =
             auth_failure.ambiguity == Ambiguity::OldNonce && facts.checks_old_nonces;
@@ -97,7 +97,7 @@ impl BudgetCheck<'_> {
             && !is_wrong_password
             && auth_failure.at.since(since) < ROUND_TRIP
             && count <= self.limits.minute * factor
-            && self.striker.valid_nonces() <= self.limits.minute * AT_ONCE
+            && self.striker.valid_nonces() <= self.limits.minute * ROUND_TRIP_FACTOR
     }
 
     /// Whether the hourly and daily budgets still allow the verdict to wait. Without this check, a
@@ -120,7 +120,7 @@ impl BudgetCheck<'_> {
             }
         };
         let has_few_accounts = facts.is_known
-            || failing_source.names() < (limits.accounts_of_hour() * LENIENCE).min(NAMES as u32);
+            || failing_source.names() < (limits.accounts_of_hour() * LENIENCE).min(MAX_DISTINCT_ACCOUNTS as u32);
         has_few_accounts
             && [(Span::Hour, limits.hour), (Span::Day, limits.day)]
                 .into_iter()

@@ -19,10 +19,10 @@ use super::meter::{Meter, Sliding};
 /// Maximum number of networks.
 const CAPACITY: usize = 16_384;
 /// Window in which queries and answers are compared.
-const COMPARED: Duration = Duration::from_secs(60);
+const COMPARISON_WINDOW: Duration = Duration::from_secs(60);
 /// A client that gets more answers than this for each query has not asked for them. Resolvers
 /// repeat themselves, but not that often.
-const ANSWERS_A_QUERY: u32 = 10;
+const MAX_ANSWERS_PER_QUERY: u32 = 10;
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Network {
@@ -79,7 +79,7 @@ impl DnsFlood {
         } else {
             &mut network.asked
         };
-        counter.add(1, COMPARED, now);
+        counter.add(1, COMPARISON_WINDOW, now);
         let meter = if is_answer {
             &mut network.answers
         } else {
@@ -91,9 +91,9 @@ impl DnsFlood {
         if is_within && is_any_within {
             return Flow::Usual;
         }
-        let answers = network.answered.sum(COMPARED, now);
-        let queries = network.asked.sum(COMPARED, now);
-        if is_answer && queries.saturating_mul(ANSWERS_A_QUERY) < answers {
+        let answers = network.answered.sum(COMPARISON_WINDOW, now);
+        let queries = network.asked.sum(COMPARISON_WINDOW, now);
+        if is_answer && queries.saturating_mul(MAX_ANSWERS_PER_QUERY) < answers {
             Flow::Unasked { answers }
         } else {
             Flow::TooMuch

@@ -19,7 +19,7 @@ const BITS: usize = 1 << 25;
 /// Bits set for each source.
 const HASHES: u32 = 3;
 /// Number of sources that ends a generation early.
-const FULL: usize = 2_000_000;
+const MAX_SOURCES_PER_GENERATION: usize = 2_000_000;
 
 /// The bits of a generation, 64 in a word.
 type Bits = Paged<u64, 512>;
@@ -44,8 +44,8 @@ impl Doorkeeper {
     }
 
     /// Records the source, and returns whether it was already seen within the last minutes.
-    pub(crate) fn knows(&mut self, subject: Subject, now: Timestamp) -> bool {
-        if now.since(self.started) >= GENERATION || self.taken >= FULL {
+    pub(crate) fn check_and_record(&mut self, subject: Subject, now: Timestamp) -> bool {
+        if now.since(self.started) >= GENERATION || self.taken >= MAX_SOURCES_PER_GENERATION {
             self.rotate(now);
         }
         let hash = self
@@ -96,19 +96,19 @@ mod tests {
     fn a_source_is_known_when_it_comes_again_and_forgotten_after_minutes() {
         let mut doorkeeper = Doorkeeper::new(Key::new([1; 16]));
         let at = Timestamp::from_seconds;
-        assert!(!doorkeeper.knows(subject(1), at(1_000)));
-        assert!(doorkeeper.knows(subject(1), at(1_000)));
+        assert!(!doorkeeper.check_and_record(subject(1), at(1_000)));
+        assert!(doorkeeper.check_and_record(subject(1), at(1_000)));
         assert!(
-            doorkeeper.knows(subject(1), at(1_065)),
+            doorkeeper.check_and_record(subject(1), at(1_065)),
             "the previous generation counts too"
         );
-        assert!(!doorkeeper.knows(subject(1), at(2_000)));
+        assert!(!doorkeeper.check_and_record(subject(1), at(2_000)));
     }
 
     #[test]
     fn the_first_source_takes_three_pages_of_memory_at_most() {
         let mut doorkeeper = Doorkeeper::new(Key::new([1; 16]));
-        doorkeeper.knows(subject(1), Timestamp::from_seconds(1_000));
+        doorkeeper.check_and_record(subject(1), Timestamp::from_seconds(1_000));
         assert!(doorkeeper.current.pages_taken() <= HASHES as usize);
     }
 
@@ -117,7 +117,7 @@ mod tests {
         let mut doorkeeper = Doorkeeper::new(Key::new([1; 16]));
         let at = Timestamp::from_seconds(1_000);
         let false_positives = (0..1_000_000)
-            .filter(|number| doorkeeper.knows(subject(*number), at))
+            .filter(|number| doorkeeper.check_and_record(subject(*number), at))
             .count();
         assert!(
             false_positives < 1_000_000 / 200,

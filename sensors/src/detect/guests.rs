@@ -15,7 +15,7 @@ use crate::servers::number;
 use crate::table::{Fill, Table};
 
 /// How long after a request its responses may come: a phone may ring for three minutes.
-const LASTS: Duration = Duration::from_secs(200);
+const RESPONSE_WINDOW: Duration = Duration::from_secs(200);
 /// Maximum number of pairs. A guest sends requests to its carriers and to each of its phones.
 const CAPACITY: usize = 16_384;
 
@@ -44,7 +44,7 @@ impl Outbound {
             && self
                 .pairs
                 .get(&(guest, destination))
-                .is_some_and(|at| now.since(*at) < LASTS)
+                .is_some_and(|at| now.since(*at) < RESPONSE_WINDOW)
     }
 
     pub(crate) fn fill(&self) -> Fill {

@@ -16,7 +16,7 @@ use crate::table::{Fill, Table};
 /// Maximum number of requests that wait for a response.
 const CAPACITY: usize = 16_384;
 /// How long a response may take: Timer F (RFC 3261, 17.1.2.2).
-const ANSWER: Duration = Duration::from_secs(32);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(32);
 
 pub(crate) struct Leaks {
     key: Key,
@@ -52,7 +52,7 @@ impl Leaks {
         now: Timestamp,
     ) -> bool {
         let sent = self.sent.get(&self.hash(victim, peer, branch));
-        sent.is_some_and(|sent| now.since(*sent) < ANSWER)
+        sent.is_some_and(|sent| now.since(*sent) < RESPONSE_TIMEOUT)
     }
 
     fn hash(&self, victim: IpAddr, peer: IpAddr, branch: &[u8]) -> u64 {

@@ -6,7 +6,7 @@ use sip::{Message, StartLine, Uri};
 /// The number of leading characters of a user name that reports show.
 const USER_SHOWN: usize = 6;
 /// Maximum length of a quoted line, in bytes.
-const LONGEST: usize = 160;
+const MAX_LINE_BYTES: usize = 160;
 
 /// The first line of a message. For a response, the method that it answers is added.
 pub(crate) fn first_line(message: &Message<'_>) -> Text {
@@ -29,7 +29,7 @@ pub(crate) fn first_line(message: &Message<'_>) -> Text {
             }
         }
     }
-    line.truncate(LONGEST);
+    line.truncate(MAX_LINE_BYTES);
     Text::new(&line)
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn account(uri: Uri<'_>) -> Text {
         account.push(b'@');
     }
     account.extend_from_slice(uri.host);
-    account.truncate(LONGEST);
+    account.truncate(MAX_LINE_BYTES);
     Text::new(&account)
 }
 
@@ -70,7 +70,7 @@ fn shortened(user: &[u8]) -> Vec<u8> {
         .iter()
         .copied()
         .chain(std::iter::repeat(b'*'))
-        .take(user.len().min(LONGEST))
+        .take(user.len().min(MAX_LINE_BYTES))
         .collect()
 }
 

@@ -11,7 +11,7 @@ use super::returns::{ALLOWANCE, Returns};
 /// Seconds for which a success counts.
 pub(super) const LASTS: u32 = 24 * 3_600;
 /// Seconds for which a phone that keeps failing is remembered after its last success.
-const FAILS_FOR: u32 = 30 * LASTS;
+const FAILING_KEPT_SECONDS: u32 = 30 * LASTS;
 /// Seconds after which a closed port is forgotten, and likewise a silent second line (another
 /// account that fails at a phone's port).
 const HOUR: u32 = 3_600;
@@ -147,7 +147,7 @@ impl Phone {
             .failures
             .as_ref()
             .is_some_and(|failures| now.saturating_sub(failures.first.at) < LASTS);
-        self.works(now) || (fails && now.saturating_sub(self.at) < FAILS_FOR)
+        self.works(now) || (fails && now.saturating_sub(self.at) < FAILING_KEPT_SECONDS)
     }
 
     /// Accounts differ only if both of their names do: a server may check one and ignore the other.
@@ -324,7 +324,7 @@ impl Office {
 
     /// Notes that the credentials of a phone were refused at another port. Returns whether that is
     /// within the allowance of its [`Returns`].
-    pub(super) fn spares_return(&mut self, socket: Socket, name: Name, now: Timestamp) -> bool {
+    pub(super) fn record_refused_return(&mut self, socket: Socket, name: Name, now: Timestamp) -> bool {
         let failures = self
             .phones
             .iter()
@@ -350,7 +350,7 @@ impl Office {
 
     /// Counts a failure of a phone's second line, as [`Tries::take`] does. Each account may have
     /// only one second line.
-    pub(super) fn second_line(
+    pub(super) fn count_second_line_failure(
         &mut self,
         socket: Socket,
         account: u32,
@@ -477,7 +477,7 @@ mod tests {
             let now = Timestamp::ZERO.after(Duration::from_secs(second));
             office.add_phone((0, iteration), name, Kind::Connection, seconds(now));
             office.hang_up((0, iteration), seconds(now));
-            office.spares_return((0, 10_000 + iteration), name, now)
+            office.record_refused_return((0, 10_000 + iteration), name, now)
         };
         let spared = (1..1_000)
             .filter(|iteration| is_spared(*iteration, 2 * u64::from(*iteration)))

@@ -16,15 +16,15 @@ use crate::keyed::Key;
 use crate::table::{Fill, Table};
 
 /// How long a challenge may be repeated: Timer F (RFC 3261, 17.1.2.2).
-const REPEAT: Duration = Duration::from_secs(32);
+const CHALLENGE_REPEAT_WINDOW: Duration = Duration::from_secs(32);
 /// Credentials that are repeated within this time are not a refresh. The shortest registration that
 /// registrars grant lasts a minute and is refreshed after half of it.
-const IN_A_ROW: Duration = Duration::from_secs(20);
+const CONSECUTIVE_WINDOW: Duration = Duration::from_secs(20);
 /// The number of consecutive credentials that a legitimate phone sends: with its old nonce, and
 /// with the new one.
-const HONEST_ROW: u16 = 2;
+const MAX_HONEST_CONSECUTIVE: u16 = 2;
 /// Maximum number of 401 responses that a client needs in one call.
-const FINALS: u16 = 6;
+const MAX_CHALLENGES_PER_CALL: u16 = 6;
 /// Maximum number of accounts, and of calls.
 const CAPACITY: usize = 16_384;
 
@@ -85,7 +85,7 @@ impl OneWay {
         let Some(entry) = self.accounts.entry((Subject::of(source), account)) else {
             return Sent::Once;
         };
-        let is_in_row = entry.at != Timestamp::ZERO && now.since(entry.at) < IN_A_ROW;
+        let is_in_row = entry.at != Timestamp::ZERO && now.since(entry.at) < CONSECUTIVE_WINDOW;
         let is_new_nonce = entry.nonce != nonce;
         let consecutive = if is_in_row {
             entry.row.saturating_add(1)
@@ -97,7 +97,7 @@ impl OneWay {
             at: now,
             row: consecutive,
         };
-        match (consecutive > HONEST_ROW, is_new_nonce) {
+        match (consecutive > MAX_HONEST_CONSECUTIVE, is_new_nonce) {
             (false, _) => Sent::Once,
             (true, false) => Sent::Again,
             (true, true) => Sent::Rejected,
@@ -129,7 +129,7 @@ impl OneWay {
         let Some(entry) = self.calls.entry((source, call)) else {
             return Inferred::Nothing;
         };
-        if now.since(entry.at) > REPEAT {
+        if now.since(entry.at) > CHALLENGE_REPEAT_WINDOW {
             *entry = Call::default();
         }
         let is_later = entry.challenged != 0 && entry.challenged < cseq;
@@ -141,7 +141,7 @@ impl OneWay {
             entry.challenged = 0;
             return Inferred::Rejected;
         }
-        if entry.finals > FINALS {
+        if entry.finals > MAX_CHALLENGES_PER_CALL {
             Inferred::Rejected
         } else {
             Inferred::Nothing

@@ -26,13 +26,13 @@ const MAX_REQUESTS: usize = 4_096;
 /// The maximum number of entries in each table of destinations and of users.
 const MAX_REMEMBERED: usize = 16_384;
 /// A device with a wrong password waits at least this long before it tries again.
-const RETRY: Duration = Duration::from_secs(10);
+const MIN_RETRY_GAP: Duration = Duration::from_secs(10);
 /// How long a refused user does not count again.
 const USER_LASTS: Duration = Duration::from_secs(3_600);
 /// How long a system that has accepted a server counts as its carrier.
 const ACCEPTED_LASTS: Duration = Duration::from_secs(7 * 86_400);
 /// An offence has been confirmed or dismissed within this time after it reached its limit.
-const CHECKED: Duration = GRACE.saturating_mul(2);
+const CHECK_TIME: Duration = GRACE.saturating_mul(2);
 /// The minimum time between two reports of the same offence of a sender.
 const REPORT_EVERY: Duration = Duration::from_secs(3_600);
 
@@ -184,8 +184,8 @@ impl Outgoing {
             return None;
         }
         let is_guess =
-            is_registration && has_credentials && self.repeats(path, user, true, RETRY, now);
-        let is_new_user = !self.repeats(path, user, false, USER_LASTS, now);
+            is_registration && has_credentials && self.record_refusal(path, user, true, MIN_RETRY_GAP, now);
+        let is_new_user = !self.record_refusal(path, user, false, USER_LASTS, now);
         [
             (is_guess, OutgoingAttack::Guessing),
             (is_new_user, OutgoingAttack::Enumeration),
@@ -209,7 +209,7 @@ impl Outgoing {
         let count = self.counts.get_mut(&(sender, offence))?;
         let limit = offence.limit();
         let sum = count.sum.sum(limit.within, now);
-        let is_reported = now.after(CHECKED) < count.quiet_until;
+        let is_reported = now.after(CHECK_TIME) < count.quiet_until;
         let is_confirmed = !is_reported
             && match offence {
                 OutgoingAttack::Guessing => true,
@@ -244,14 +244,14 @@ impl Outgoing {
         count.sum.add(1, limit.within, now);
         let is_due = count.quiet_until <= now && limit.count <= count.sum.sum(limit.within, now);
         if is_due {
-            count.quiet_until = now.after(CHECKED);
+            count.quiet_until = now.after(CHECK_TIME);
         }
         is_due
     }
 
     /// Notes the refusal of a user or of its password. Returns whether the previous refusal was
     /// within the given time.
-    fn repeats(
+    fn record_refusal(
         &mut self,
         path: Path,
         user: u32,

@@ -28,9 +28,9 @@ const REPORT_EVERY: Duration = Duration::from_secs(86_400);
 /// show that their sender is a telephone system.
 const OFFER_EVERY: Duration = Duration::from_secs(300);
 /// How long a response may take. A phone may ring for three minutes.
-const ANSWER: Duration = Duration::from_secs(200);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(200);
 /// Maximum number of requests without a response. Forged sources fill this table and no other.
-const ASKED: usize = 4_096;
+const MAX_PENDING_REQUESTS: usize = 4_096;
 /// Maximum number of partners. A system has a few carriers, and also sends OPTIONS to each of its
 /// phones.
 const CAPACITY: usize = 16_384;
@@ -51,7 +51,7 @@ struct Partner {
 
 /// The last requests of a system to an address.
 #[derive(Debug, Clone, Copy, Default)]
-struct Asked {
+struct RecentRequests {
     at: Timestamp,
     /// Hashes of the requests' branches, the newest first.
     branches: [u32; REQUESTS],
@@ -60,7 +60,7 @@ struct Asked {
 /// The partners of telephone systems.
 pub(crate) struct Partners {
     key: Key,
-    asked: Table<Pair, Asked>,
+    asked: Table<Pair, RecentRequests>,
     /// The networks of the carriers of each system, with the time of their last response.
     networks: Table<(Subject, u64), Timestamp>,
     partners: Table<Pair, Partner>,
@@ -70,7 +70,7 @@ impl Partners {
     pub(crate) fn new(key: Key) -> Self {
         Self {
             key,
-            asked: Table::new(ASKED, key),
+            asked: Table::new(MAX_PENDING_REQUESTS, key),
             networks: Table::new(NETWORKS, key),
             partners: Table::new(CAPACITY, key),
         }
@@ -101,8 +101,8 @@ impl Partners {
         now: Timestamp,
     ) -> bool {
         let pair = (Subject::of_system(system, self.key), Subject::of(address));
-        let is_answer = |requests: &Asked| {
-            now.since(requests.at) < ANSWER && requests.branches.contains(&branch)
+        let is_answer = |requests: &RecentRequests| {
+            now.since(requests.at) < RESPONSE_TIMEOUT && requests.branches.contains(&branch)
         };
         if !self.asked.get(&pair).is_some_and(is_answer) {
             return false;
@@ -147,7 +147,7 @@ impl Partners {
 
     /// Whether the system has a carrier in the network of this address. Its calls often come from
     /// other machines than the one that the system registers at or checks.
-    pub(crate) fn has_beside(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn has_carrier_in_network(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
         let answered_at = self.networks.get(&(
             Subject::of_system(system, self.key),
             Subject::network(address),

@@ -15,15 +15,15 @@ use crate::table::{Fill, Table};
 /// number.
 const SUFFIX: usize = 9;
 /// Digits of the shortest whole number. Extensions have fewer.
-const SHORTEST: usize = 8;
+const MIN_NUMBER_DIGITS: usize = 8;
 /// Maximum number of digits with prefixes. E.164 allows fifteen without them.
-const LONGEST: usize = 32;
+const MAX_NUMBER_DIGITS: usize = 32;
 /// Maximum number of pairs of source network and number.
 const CAPACITY: usize = 32_768;
 /// The maximum number of prefixes remembered for each number.
 const PREFIXES: usize = 8;
 /// The number of forms of a number that a person tries by hand, and the minimum seconds for each.
-const BY_HAND: (u8, u64) = (5, 60);
+const MANUAL_DIALLING_LIMITS: (u8, u64) = (5, 60);
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Walk {
@@ -45,7 +45,7 @@ pub(crate) struct Walked {
 }
 
 /// Maximum number of networks with an unblocked source.
-const RELEASED: usize = 1_024;
+const MAX_RELEASED: usize = 1_024;
 
 pub(crate) struct PrefixWalk {
     key: Key,
@@ -59,7 +59,7 @@ impl PrefixWalk {
         Self {
             key,
             walks: Table::new(CAPACITY, key),
-            released: Table::new(RELEASED, key),
+            released: Table::new(MAX_RELEASED, key),
         }
     }
 
@@ -108,8 +108,8 @@ impl PrefixWalk {
             let index = usize::from(walk.count);
             *walk.prefixes.get_mut(index)? = prefix;
             walk.count += 1;
-            let is_quick = now.since(std::mem::replace(&mut walk.last, now)).as_secs() < BY_HAND.1;
-            walk.is_by_tool |= is_quick || BY_HAND.0 < walk.count || !number.is_usual();
+            let is_quick = now.since(std::mem::replace(&mut walk.last, now)).as_secs() < MANUAL_DIALLING_LIMITS.1;
+            walk.is_by_tool |= is_quick || MANUAL_DIALLING_LIMITS.0 < walk.count || !number.is_usual();
             Some(index)
         });
         if let (true, Some(index)) = (is_proven, index) {
@@ -144,14 +144,14 @@ fn network_of(source: IpAddr) -> u64 {
 /// A user part that is a telephone number, without separators, parameters (RFC 3966, 3) and escapes
 /// (RFC 3261, 19.1.2).
 struct Number {
-    digits: [u8; LONGEST],
+    digits: [u8; MAX_NUMBER_DIGITS],
     length: usize,
 }
 
 impl Number {
     fn read(user: &[u8]) -> Option<Self> {
         let mut number = Self {
-            digits: [0; LONGEST],
+            digits: [0; MAX_NUMBER_DIGITS],
             length: 0,
         };
         let mut rest = user;
@@ -223,7 +223,7 @@ pub(crate) fn is_foreign(user: &[u8]) -> bool {
 
 /// Whether a user part is a whole telephone number, in a form that carriers use.
 pub(crate) fn is_whole_number(user: &[u8]) -> bool {
-    Number::read(user).is_some_and(|number| number.length >= SHORTEST && number.is_usual())
+    Number::read(user).is_some_and(|number| number.length >= MIN_NUMBER_DIGITS && number.is_usual())
 }
 
 /// The country code of an international number (ITU-T E.164). Countries that share +1 or +7 get

@@ -2,15 +2,15 @@
 //! and most of them answer. A scan probes ever new addresses, or several times a second.
 
 /// Seconds within which monitoring probes the same system again.
-pub(crate) const COMES_BACK: u32 = 600;
+pub(crate) const MONITORING_RETURN_SECONDS: u32 = 600;
 /// Requests that monitoring may send at once, beyond one a second.
 const AT_ONCE: u32 = 16;
 /// A source that has not come back is scanning once this many of the 64 bits in `Probes::addresses`
 /// are set, which takes about 40 different addresses.
-const MANY: u32 = 30;
+const SCAN_ADDRESS_BITS: u32 = 30;
 /// The number of silent addresses that make a scan if they are the majority: when probed at once,
 /// and when probed slowly.
-const SILENT: (usize, usize) = (3, 6);
+const SILENT_ADDRESS_LIMITS: (usize, usize) = (3, 6);
 /// The maximum number of seconds between the checks of a trunk.
 const STEADY_GAP: u32 = 300;
 
@@ -60,12 +60,12 @@ impl Probes {
         let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();
         let is_unsuccessful = probed_count < 2 * silent_count
-            && if is_slow { SILENT.1 } else { SILENT.0 } <= silent_count;
+            && if is_slow { SILENT_ADDRESS_LIMITS.1 } else { SILENT_ADDRESS_LIMITS.0 } <= silent_count;
         if count == 0 || span_seconds + AT_ONCE < count || is_unsuccessful {
             Monitoring::No
         } else if 2 * addresses <= count {
             Monitoring::Yes
-        } else if addresses >= MANY || span_seconds >= COMES_BACK {
+        } else if addresses >= SCAN_ADDRESS_BITS || span_seconds >= MONITORING_RETURN_SECONDS {
             Monitoring::No
         } else if is_slow && are_options {
             Monitoring::Yes
@@ -83,6 +83,6 @@ impl Probes {
     pub(super) fn are_steady(&self) -> bool {
         let count = u32::from(self.count);
         let span_seconds = self.last.saturating_sub(self.first);
-        span_seconds >= COMES_BACK && (span_seconds / STEADY_GAP..=span_seconds).contains(&count)
+        span_seconds >= MONITORING_RETURN_SECONDS && (span_seconds / STEADY_GAP..=span_seconds).contains(&count)
     }
 }

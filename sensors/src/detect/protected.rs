@@ -45,7 +45,7 @@ pub(crate) const TRUNK_PORTS: usize = 8;
 const SPARE_PORTS: usize = 8;
 /// A system counts as faulty if it has refused this many phones since its last success, or half of
 /// all its phones.
-const REFUSED: usize = 10;
+const FAULTY_AFTER_REFUSALS: usize = 10;
 /// A value of `unsure_until`: the hour of uncertainty starts only when this sensor first sees the
 /// pair.
 const UNTIL_FIRST_SEEN: u32 = u32::MAX;
@@ -125,7 +125,7 @@ pub(crate) struct Protected {
     held: usize,
     counted_at: u32,
     /// The system whose phones were last evicted, until the engine takes it.
-    crowded: Option<IpAddr>,
+    evicted_system: Option<IpAddr>,
     /// The total number of evicted sources.
     removed: u64,
     unreported: Vec<IpAddr>,
@@ -144,7 +144,7 @@ impl Protected {
             networks: Table::new(3 * CAPACITY, key),
             held: 0,
             counted_at: 0,
-            crowded: None,
+            evicted_system: None,
             removed: 0,
             unreported: Vec::new(),
             unrecorded: Vec::new(),
@@ -305,7 +305,7 @@ impl Protected {
                 .map_or(0, |successes| successes.office.len().max(MIN_SLOTS));
             self.removed += 1;
             if let Some(system) = self.systems.get_mut(&pair.1) {
-                self.crowded = system.address;
+                self.evicted_system = system.address;
                 system.unsure_until = now + HOUR;
             }
         }
@@ -313,8 +313,8 @@ impl Protected {
 
     /// The system whose phones were evicted since the last call.
     #[inline]
-    pub(crate) const fn take_crowded(&mut self) -> Option<IpAddr> {
-        self.crowded.take()
+    pub(crate) const fn take_evicted_system(&mut self) -> Option<IpAddr> {
+        self.evicted_system.take()
     }
 
     fn note_networks(&mut self, source: IpAddr, until: u32) {
@@ -337,7 +337,7 @@ impl Protected {
     }
 
     /// Adds the port of a trunk or a partner to the list.
-    pub(crate) fn trunk_works(
+    pub(crate) fn record_working_trunk(
         &mut self,
         source: IpAddr,
         port: u16,
@@ -399,14 +399,14 @@ impl Protected {
     }
 
     /// Records that a phone's credentials were refused at another port. Returns whether the refusal
-    /// is exempt; see [`Office::spares_return`].
+    /// is exempt; see [`Office::record_refused_return`].
     pub(crate) fn spares_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let successes = self.table.get_mut(&self.pair(path.source, path.victim));
         let refused_socket = socket(path.source, attempt.source_port);
         successes.is_some_and(|successes| {
             successes
                 .office
-                .spares_return(refused_socket, attempt.name, now)
+                .record_refused_return(refused_socket, attempt.name, now)
         })
     }
 
@@ -603,7 +603,7 @@ impl Protected {
                 .map(|_| false),
             (None, _) => successes
                 .office
-                .second_line(socket, attempt.account as u32, now),
+                .count_second_line_failure(socket, attempt.account as u32, now),
         };
         is_steady.map(|is_steady| Exemption::Slow { is_steady })
     }
@@ -702,7 +702,7 @@ impl Protected {
 
 impl System {
     fn is_faulty(&self) -> bool {
-        self.phones.div_ceil(2).clamp(2, REFUSED) <= self.refused
+        self.phones.div_ceil(2).clamp(2, FAULTY_AFTER_REFUSALS) <= self.refused
     }
 }
 

@@ -187,7 +187,7 @@ fn in_a_full_list_only_the_system_that_holds_most_of_it_loses_phones() {
             at(0),
         );
     }
-    assert_eq!(protected.take_crowded(), Some(crowded));
+    assert_eq!(protected.take_evicted_system(), Some(crowded));
     assert_eq!(
         protected.neighbours(PATH, 5060, at(0)),
         Neighbours {

@@ -17,7 +17,7 @@ use crate::keyed::Key;
 use crate::table::{Fill, Table};
 
 /// Maximum number of unblocked sources: as many as administrators unblock in a day.
-const RELEASED: usize = 4_096;
+const MAX_RELEASED: usize = 4_096;
 /// Maximum number of reports held. Forged sources can evict each other, which costs a repeated
 /// report.
 const CAPACITY: usize = 65_536;
@@ -37,7 +37,7 @@ const NOTES: Rate = Rate {
     burst: 100,
 };
 /// Minimum time between two equal notes about a source.
-const NOTE_AGAIN: Duration = Duration::from_secs(3_600);
+const NOTE_REPEAT_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Soft blocks get longer once a source has had unproven offences in this many windows.
 const WINDOWS: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
@@ -119,7 +119,7 @@ impl Reports {
     pub(crate) fn new(key: Key) -> Self {
         Self {
             table: Table::new(CAPACITY, key),
-            released: Table::new(RELEASED, key),
+            released: Table::new(MAX_RELEASED, key),
             unproven: Meter::default(),
             all: Meter::default(),
             notes: Meter::default(),
@@ -177,7 +177,7 @@ impl Reports {
             last_report.windows + u32::from(last_report.window != window)
         });
         let seconds = if is_unproven {
-            grown(seconds, windows)
+            escalated_seconds(seconds, windows)
         } else {
             seconds
         };
@@ -220,7 +220,7 @@ impl Reports {
             self.suppressed += 1;
             return false;
         }
-        let until = now.after(NOTE_AGAIN);
+        let until = now.after(NOTE_REPEAT_INTERVAL);
         self.table.insert(
             topic,
             Reported {
@@ -252,7 +252,7 @@ impl Reported {
 }
 
 /// Doubles a soft block for each further window with offences.
-fn grown(seconds: u64, windows: u32) -> u64 {
+fn escalated_seconds(seconds: u64, windows: u32) -> u64 {
     let doublings = (windows + 1).saturating_sub(WINDOWS).min(8);
     let grown = seconds << doublings;
     if windows < WINDOWS {

@@ -18,7 +18,7 @@ use super::office::{LASTS, Socket};
 const COMES_BACK: u32 = 60;
 /// The shortest time between the tries of a returning phone: a second, less a little for network
 /// jitter.
-const EAGER_GAP: Duration = Duration::from_millis(900);
+const MIN_RETURN_GAP: Duration = Duration::from_millis(900);
 /// Seconds for which the old contact may stay registered: the usual expiry of browser phones.
 const CONTACT_EXPIRY: u32 = 600;
 /// The number of refusals of an account that are exempt in a day, over all its connections: twice
@@ -71,7 +71,7 @@ impl Returns {
         };
         let has_left =
             ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < window_seconds);
-        if has_left && gap >= EAGER_GAP {
+        if has_left && gap >= MIN_RETURN_GAP {
             self.has_come_back = true;
         } else if gap < RETRY_GAP {
             return false;

@@ -29,7 +29,7 @@ const USERS: usize = 16;
 /// limit.
 const VICTIMS: usize = 8;
 /// The maximum number of registrars that a phone tries in turn.
-const FALLBACKS: u8 = 6;
+const MAX_FALLBACK_REGISTRARS: u8 = 6;
 /// A placeholder for the user's hash where the user does not matter.
 const ANY_USER: u32 = 0;
 /// Seconds for which forgeable evidence matters: the longest window of these counts.
@@ -279,7 +279,7 @@ impl Sources {
     pub(crate) fn enter(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
         let subject = Subject::of(address);
         let is_crowded = self.table.len() >= CAPACITY;
-        if is_crowded && self.table.get(&subject).is_none() && !self.doorkeeper.knows(subject, now)
+        if is_crowded && self.table.get(&subject).is_none() && !self.doorkeeper.check_and_record(subject, now)
         {
             self.not_admitted += 1;
             return None;
@@ -431,7 +431,7 @@ impl Source {
     /// has ever responded. Such a phone retries each of them, as monitoring does.
     pub(crate) fn seeks_registrar(&self) -> bool {
         let heard = self.victims.iter().filter(|victim| victim.is_heard).count();
-        self.has_register && self.open_victims <= FALLBACKS && heard <= 1
+        self.has_register && self.open_victims <= MAX_FALLBACK_REGISTRARS && heard <= 1
     }
 
     /// Whether at least `count` users were refused, and there is a slot for another.
@@ -664,7 +664,7 @@ impl Source {
 
     /// Whether to schedule a check for when [`GRACE`] is over. Returns true only once until the
     /// check is done.
-    pub(crate) fn needs_check(&mut self, limits: &Limits) -> bool {
+    pub(crate) fn claim_check(&mut self, limits: &Limits) -> bool {
         let is_wanted = self.has_enough_to_judge(limits);
         let is_new = is_wanted && !self.has_check;
         self.has_check |= is_wanted;
@@ -679,7 +679,7 @@ impl Source {
     /// Counts a request without credentials; false if there are too many. `is_protected` is called
     /// only if needed.
     #[inline]
-    pub(crate) fn may_ask(
+    pub(crate) fn count_plain_request(
         &mut self,
         rate: Rate,
         protected_rate: Rate,

@@ -255,10 +255,10 @@ fn one_source_is_looked_at_once() {
     for victim in 1..=3 {
         source.ask(question(1, victim), &limits(), at(0));
     }
-    assert!(source.needs_check(&limits()));
-    assert!(!source.needs_check(&limits()));
+    assert!(source.claim_check(&limits()));
+    assert!(!source.claim_check(&limits()));
     source.check_done();
-    assert!(source.needs_check(&limits()));
+    assert!(source.claim_check(&limits()));
 }
 
 #[test]

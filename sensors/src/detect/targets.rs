@@ -21,11 +21,11 @@ const CAPACITY: usize = 4_096;
 /// Maximum number of networks (/24, /48) with failing sources.
 const NETWORKS: usize = 16_384;
 /// Failing hosts of one network that raise the level.
-const HOSTS: u32 = 4;
+const FAILING_HOSTS_TO_RAISE: u32 = 4;
 /// More than this many times the usual number of failing unknown sources is an attack.
 const FACTOR: u32 = 3;
 /// Highest number of failing unknown sources that the first hour can set as usual.
-const FIRST_HOUR: u32 = 10;
+const MAX_FIRST_BASELINE: u32 = 10;
 /// If at least one in this many new sources is proven, the traffic is a busy hour and not a flood.
 const PROVEN_PART: u32 = 10;
 /// How long a flood lasts after its last sign.
@@ -83,7 +83,7 @@ pub(crate) enum Level {
     /// More unknown sources fail than usual. `is_news` is set once an hour.
     Raised {
         sources: u32,
-        is_news: bool,
+        is_first_report: bool,
     },
 }
 
@@ -145,7 +145,7 @@ impl Targets {
         }
         network.hosts.add(hash);
         let failing_hosts = network.hosts.count();
-        if failing_hosts >= HOSTS {
+        if failing_hosts >= FAILING_HOSTS_TO_RAISE {
             target.raised(failing_hosts, hour)
         } else {
             Level::Usual
@@ -211,7 +211,7 @@ impl Target {
     const fn raised(&mut self, sources: u32, hour: u64) -> Level {
         let is_news = self.reported_hour != hour;
         self.reported_hour = hour;
-        Level::Raised { sources, is_news }
+        Level::Raised { sources, is_first_report: is_news }
     }
 
     /// Updates the baseline `usual` with the last hour, and with the quiet hours after it.
@@ -222,7 +222,7 @@ impl Target {
         self.usual = if std::mem::replace(&mut self.is_known, true) {
             (self.usual * 7 + seen_eighths) / 8
         } else {
-            seen_eighths.min(FIRST_HOUR * 8)
+            seen_eighths.min(MAX_FIRST_BASELINE * 8)
         };
         for _ in 1..elapsed_hours.min(64) {
             self.usual = self.usual * 7 / 8;

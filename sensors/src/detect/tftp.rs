@@ -35,7 +35,7 @@ const TRANSFERS: usize = 4;
 /// Files that each phone may request beyond the total limit.
 const FILES_OF_A_PHONE: u32 = 6;
 /// How long names and transfers are remembered.
-const KNOWN: Duration = Duration::from_secs(600);
+const REMEMBERED_FOR: Duration = Duration::from_secs(600);
 
 /// PXELINUX looks for its configuration under its UUID, its MAC and ever shorter prefixes of its
 /// address. All these names count as one file.
@@ -172,7 +172,7 @@ impl TftpRule {
         let transfer_slot = counters.transfers.iter_mut().find(|transfer| {
             transfer.port == port
                 && transfer.at != Timestamp::ZERO
-                && now.since(transfer.at) < KNOWN
+                && now.since(transfer.at) < REMEMBERED_FOR
         })?;
         if !is_from_source {
             transfer_slot.server = server;
@@ -268,7 +268,7 @@ fn is_boot_configuration(name: &[u8]) -> bool {
 impl Source {
     /// Notes a name. Returns whether it is new.
     fn note(&mut self, hash: u32, now: Timestamp) -> bool {
-        let is_known = |name: &&mut Name| name.hash == hash && now.since(name.at) < KNOWN;
+        let is_known = |name: &&mut Name| name.hash == hash && now.since(name.at) < REMEMBERED_FOR;
         if let Some(known) = self.names.iter_mut().find(is_known) {
             known.at = now;
             return false;

@@ -76,7 +76,7 @@ impl UserAgents {
                 .first()
                 .and_then(|byte| self.starts.get_mut(usize::from(*byte)))
             {
-                *second_bytes |= second_of(name);
+                *second_bytes |= second_byte_bit(name);
             }
         }
         self.blocked = blocked;
@@ -90,7 +90,7 @@ impl UserAgents {
             let second_bytes = agent
                 .first()
                 .and_then(|byte| self.starts.get(usize::from(*byte)));
-            if second_bytes.is_none_or(|second_bytes| second_bytes & second_of(agent) == 0) {
+            if second_bytes.is_none_or(|second_bytes| second_bytes & second_byte_bit(agent) == 0) {
                 continue;
             }
             if self
@@ -114,7 +114,7 @@ impl UserAgents {
 }
 
 /// One of 64 bits for the second byte; all of them if there is none.
-fn second_of(name: &[u8]) -> u64 {
+fn second_byte_bit(name: &[u8]) -> u64 {
     name.get(1).map_or(u64::MAX, |byte| 1 << (byte % 64))
 }
 

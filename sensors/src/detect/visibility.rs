@@ -15,11 +15,11 @@ const CHOICES: usize = 16;
 /// A direction that is silent for this long counts as not seen.
 const SILENCE: Duration = Duration::from_secs(60);
 /// The number of unanswered requests that is worth a report.
-const ALARMING: u32 = 20;
+const UNANSWERED_TO_REPORT: u32 = 20;
 /// Number and time of unanswered requests after which a victim counts as down.
 const DOWN: (u32, Duration) = (5, Duration::from_secs(5));
 /// How long a response may take: Timers B and F (RFC 3261, 17.1.1.2).
-const ANSWER: Duration = Duration::from_secs(32);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(32);
 
 #[derive(Debug, Clone, Copy)]
 struct Victim {
@@ -97,8 +97,8 @@ impl Visibility {
         }
         known.unanswered = known.unanswered.saturating_add(1);
         let is_silent = known.answered != Timestamp::ZERO
-            && known.unanswered >= ALARMING
-            && now.since(known.silent_since) >= ANSWER;
+            && known.unanswered >= UNANSWERED_TO_REPORT
+            && now.since(known.silent_since) >= RESPONSE_TIMEOUT;
         let is_first_report = is_silent && !known.is_reported;
         known.is_reported |= is_silent;
         is_first_report
@@ -191,7 +191,7 @@ impl Visibility {
     /// Notes that the victim answered a REGISTER with credentials. It is a registrar, whose own
     /// requests are no attacks. Outside addresses do not get here unless one of our systems
     /// registers with them.
-    pub(crate) fn registers(&mut self, victim: IpAddr) {
+    pub(crate) fn mark_as_registrar(&mut self, victim: IpAddr) {
         if let Some(known) = self.entry(victim) {
             known.is_registrar = true;
         }
@@ -217,13 +217,13 @@ impl Visibility {
 
     #[inline(never)]
     fn search(&self, victim: IpAddr) -> Option<&Victim> {
-        self.rivals(victim)
+        self.slot_occupants(victim)
             .map(|(_, occupant)| occupant)
             .find(|occupant| occupant.address == victim)
     }
 
     /// The victims in this victim's slots up to the first free one, each with its index.
-    fn rivals(&self, victim: IpAddr) -> impl Iterator<Item = (usize, &Victim)> {
+    fn slot_occupants(&self, victim: IpAddr) -> impl Iterator<Item = (usize, &Victim)> {
         self.slots_of(victim).map_while(|slot| {
             let index = usize::from(*self.indexes.get(slot)?).checked_sub(1)?;
             Some((index, self.victims.get(index)?))
@@ -247,7 +247,7 @@ impl Visibility {
     #[inline(never)]
     fn enter(&mut self, victim: IpAddr) -> Option<usize> {
         if let Some((index, _)) = self
-            .rivals(victim)
+            .slot_occupants(victim)
             .find(|(_, occupant)| occupant.address == victim)
         {
             return Some(index);
@@ -260,7 +260,7 @@ impl Visibility {
             *self.indexes.get_mut(free)? = u16::try_from(self.victims.len()).ok()?;
             return Some(self.victims.len() - 1);
         }
-        let (index, _) = self.rivals(victim).min_by_key(|(_, occupant)| {
+        let (index, _) = self.slot_occupants(victim).min_by_key(|(_, occupant)| {
             (occupant.is_system(), occupant.answered, occupant.asked)
         })?;
         *self.victims.get_mut(index)? = Victim::new(victim);

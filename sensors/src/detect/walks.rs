@@ -28,7 +28,7 @@ struct Walk {
     users: [u64; 2],
     /// The port of the last request, and how many in a row came from it.
     port: u16,
-    row: u8,
+    same_port_requests: u8,
     /// The codes of the countries that the source has called; 0 is a free slot.
     countries: [u32; COUNTRIES],
 }
@@ -72,14 +72,14 @@ impl Walks {
     ) -> Option<Walked> {
         let walk = self.enter((source, victim), now)?;
         let is_reached = walk.add(user);
-        walk.row = if walk.port == port {
-            walk.row.saturating_add(1)
+        walk.same_port_requests = if walk.port == port {
+            walk.same_port_requests.saturating_add(1)
         } else {
             1
         };
         walk.port = port;
         is_reached.then_some(Walked {
-            keeps_port: u32::from(walk.row) >= BITS,
+            keeps_port: u32::from(walk.same_port_requests) >= BITS,
         })
     }
 

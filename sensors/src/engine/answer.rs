@@ -24,11 +24,11 @@ use crate::transaction::Answered;
 /// algorithm.
 const MAX_CHALLENGES: usize = 4;
 /// The offence points for a refused call to a foreign number.
-pub(super) const FOREIGN_CALL: u16 = 2;
+pub(super) const FOREIGN_CALL_POINTS: u16 = 2;
 /// Response to a request of an unknown dialog (RFC 3261, 21.4.19).
 const NO_SUCH_CALL: u16 = 481;
 /// The offence points that an answered call refunds.
-const ANSWERED_CALL: u16 = 2 * FOREIGN_CALL;
+const ANSWERED_CALL_REFUND: u16 = 2 * FOREIGN_CALL_POINTS;
 
 /// The fields of a response's challenges, each read once.
 #[derive(Default)]
@@ -92,7 +92,7 @@ impl Engine {
         } else {
             Challenges::default()
         };
-        if is_challenge && challenges.realm.is_none() && captured.is_in_part() {
+        if is_challenge && challenges.realm.is_none() && captured.may_lack_headers() {
             // The missing part may have said that only the nonce was too old.
             return;
         }
@@ -107,7 +107,7 @@ impl Engine {
             Answered::Attempt(attempt, key) => {
                 let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
                 if is_registrar && (has_clients || !self.goes_outside(path)) {
-                    self.visibility.registers(path.victim);
+                    self.visibility.mark_as_registrar(path.victim);
                 }
                 let mut attempt_outcome = judge(&attempt, answer, || {
                     self.realm(challenges.realm.unwrap_or_default())
@@ -182,7 +182,7 @@ impl Engine {
         for nonce in challenges.nonces.iter().filter(|nonce| !nonce.is_empty()) {
             // A guesser may also repeat a nonce that it has received, to make that nonce useless as
             // proof.
-            let is_predictable = proof::nonce_follows(nonce, fields)
+            let is_predictable = proof::is_nonce_derived_from(nonce, fields)
                 && self.proofs.proves(
                     self.proofs.repeated(path.source, path.victim, nonce),
                     seen.now,
@@ -216,7 +216,7 @@ impl Engine {
         let origin = match status {
             401 | 407 => TagOrigin::Predictable,
             _ if branch.is_odd => TagOrigin::Predictable,
-            _ if proof::tag_follows(tag, fields().map(Option::unwrap_or_default)) => {
+            _ if proof::is_tag_derived_from(tag, fields().map(Option::unwrap_or_default)) => {
                 TagOrigin::Predictable
             }
             200..=299 => TagOrigin::Answered,
@@ -262,7 +262,7 @@ impl Engine {
                 if self.protected.succeeded(path, attempt, seen.now) || had_failed {
                     self.accounts
                         .succeeded(attempt.account, Subject::of(path.source), seen.now);
-                    self.note_crowded(captured, findings);
+                    self.report_evicted_phones(captured, findings);
                 }
                 let victim = self.sources.victim_hash(path.victim);
                 self.sources.succeed(path.source, victim);
@@ -404,7 +404,7 @@ impl Engine {
             }
             // The callee is busy or declined, so the victim lets this source call.
             (480 | 486 | 487 | 600 | 603, AttackKind::Invite) => {
-                return source.refund_points(ANSWERED_CALL);
+                return source.refund_points(ANSWERED_CALL_REFUND);
             }
             _ => return,
         }
@@ -462,7 +462,7 @@ impl Engine {
             // A source whose calls are mostly answered is a trunk, and some of its numbers are
             // always wrong.
             if let Some(source) = self.sources.get(path.source) {
-                source.refund_points(ANSWERED_CALL);
+                source.refund_points(ANSWERED_CALL_REFUND);
             }
             let to_user = message.to().map(|to| to.user()).unwrap_or_default();
             self.check_foreign_call(captured, to_user, status, findings);
@@ -553,7 +553,7 @@ impl Engine {
         let limit = self.prepared.policy.limits.points;
         let source = self.sources.enter(path.source, seen.now);
         let count =
-            source.and_then(|source| source.count_violation(count, FOREIGN_CALL, limit, seen.now));
+            source.and_then(|source| source.count_violation(count, FOREIGN_CALL_POINTS, limit, seen.now));
         if let Some(count) = count {
             let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, is_proven, count);
             self.detect_in_message(captured, detection, findings);
@@ -650,7 +650,7 @@ impl Engine {
 
     /// Handles a peer's challenge to a request of the victim, which may be an attempt to get a hash
     /// of its password.
-    pub(super) fn challenge_of_victim(
+    pub(super) fn handle_peer_challenge(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         findings: &mut Vec<Finding>,

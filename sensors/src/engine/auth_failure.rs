@@ -24,7 +24,7 @@ use crate::transaction::Path;
 const TRIES_OF_OWNERS: u32 = 4;
 /// The maximum length of an extension's name. Carriers use longer account names, such as a full
 /// telephone number.
-const EXTENSION: usize = 6;
+const MAX_EXTENSION_LENGTH: usize = 6;
 
 /// An attempt that no success has followed.
 #[derive(Clone, Copy)]
@@ -125,7 +125,7 @@ impl Engine {
             strength == Strength::Proven && matches!(ambiguity, Ambiguity::None | Ambiguity::Call);
         let source_limit = self.prepared.policy.limits.account_sources;
         if is_certain
-            && self.accounts.rejected(
+            && self.accounts.record_rejection(
                 attempt.account,
                 Subject::of(path.source),
                 source_limit,
@@ -158,7 +158,7 @@ impl Engine {
             return;
         };
         self.statistics.auth_failures += u64::from(outcome.is_new);
-        self.has_suspect |= outcome.is_near;
+        self.has_suspect |= outcome.is_near_limit;
         if facts.is_known {
             self.bad_registrations
                 .note_user(ends, facts, rejected.owner().user);
@@ -245,7 +245,7 @@ impl Engine {
             evidence,
             count,
             mut scope,
-            most: max_sanction,
+            max_sanction,
         } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
@@ -292,7 +292,7 @@ impl Engine {
             detection.account =
                 Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
         }
-        if outcome.waits {
+        if outcome.awaits_success {
             return self.await_success(flow, detection, seen, findings);
         }
         let seen = self.stop_waiting(path, rule, seen);
@@ -351,7 +351,7 @@ impl Engine {
             may_have_valid_nonce: attempt.may_have_valid_nonce,
             may_be_ours: self.prepared.sip.has(attempt.source_port)
                 && self.visibility.has_one_client(path.victim)
-                && rejected.owner().user.len() > EXTENSION
+                && rejected.owner().user.len() > MAX_EXTENSION_LENGTH
                 && !self.prepared.is_protected(path.victim),
         }
     }
@@ -368,7 +368,7 @@ impl Engine {
     ) {
         let Rejected { path, seen, .. } = *rejected;
         let limit = self.prepared.policy.limits.unknown_sources;
-        let Level::Raised { sources, is_news } =
+        let Level::Raised { sources, is_first_report: is_news } =
             self.targets
                 .failed(path.source, path.victim, limit, seen.now)
         else {
@@ -389,7 +389,7 @@ impl Engine {
             evidence: Evidence::Proven,
             ..detection
         };
-        let may_be_start = outcome.are_first && rejected.attempt.kind == AttackKind::Register;
+        let may_be_start = outcome.has_only_first_failures && rejected.attempt.kind == AttackKind::Register;
         if may_be_start && outcome.failures < limit * LENIENCE {
             return self.await_success(rejected.flow(), detection, seen, findings);
         }

@@ -18,7 +18,7 @@ use crate::tls;
 
 /// The first port that Linux gives to outgoing connections. A system answers requests over those,
 /// too, but does not listen there.
-pub(super) const EPHEMERAL: u16 = 32_768;
+pub(super) const FIRST_EPHEMERAL_PORT: u16 = 32_768;
 
 /// A hint about how much of a telephone system's traffic the rules see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub enum Coverage {
 impl Coverage {
     /// Maximum number of hints between two calls of [`Engine::drain_coverage`]. Traffic repeats, so
     /// further ones come later.
-    pub const MOST: usize = 256;
+    pub const MAX_PER_DRAIN: usize = 256;
 }
 
 /// The addresses and networks of the machine on which the sensor runs.
@@ -57,7 +57,7 @@ pub(super) struct CoverageHints(BTreeSet<Coverage>);
 
 impl CoverageHints {
     pub(super) fn note(&mut self, coverage_hint: Coverage) {
-        if self.0.len() < Coverage::MOST {
+        if self.0.len() < Coverage::MAX_PER_DRAIN {
             self.0.insert(coverage_hint);
         }
     }
@@ -73,7 +73,7 @@ impl Engine {
 
     /// Examines a datagram that does not come from a SIP port.
     #[inline(never)]
-    pub(super) fn cover_datagram(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
+    pub(super) fn check_datagram_coverage(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
         let Datagram {
             source,
             source_port,
@@ -88,7 +88,7 @@ impl Engine {
     }
 
     /// Examines a segment on any port. For TLS, the stream reader must have read it.
-    pub(super) fn cover_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
+    pub(super) fn check_segment_coverage(&mut self, segment: &Segment<'_>, seen: PacketContext) {
         let Segment {
             source,
             source_port,
@@ -99,7 +99,7 @@ impl Engine {
         } = *segment;
         if is_response(payload) {
             let is_unwatched =
-                source_port < EPHEMERAL && !self.prepared.watched_tcp.has(source_port);
+                source_port < FIRST_EPHEMERAL_PORT && !self.prepared.watched_tcp.has(source_port);
             if is_unwatched && self.is_exposed(source, destination, seen) {
                 self.coverage_hints
                     .note(Coverage::UnwatchedTcp((source, source_port).into()));
@@ -119,7 +119,7 @@ impl Engine {
     }
 
     /// Examines a HEP report. Reporters label TLS as TCP, so any connection counts.
-    pub(super) fn cover_report(&mut self, report: &Report<'_>) {
+    pub(super) fn check_report_coverage(&mut self, report: &Report<'_>) {
         if report.transport.is_connection()
             && !is_response(report.payload)
             && self.prepared.watched_tcp.has(report.destination_port)

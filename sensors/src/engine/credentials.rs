@@ -4,7 +4,7 @@ use log_format::event::{AttackKind, Rule};
 use log_format::time::Timestamp;
 use sip::{Credentials, Message};
 
-use super::answer::FOREIGN_CALL;
+use super::answer::FOREIGN_CALL_POINTS;
 use super::auth_failure::Rejected;
 use super::detection::Detection;
 use super::request::Parties;
@@ -50,7 +50,7 @@ impl Engine {
                     .proved(path.victim, self.prepared.policy.limits.flood, seen.now);
             }
             if attempt.calls_abroad {
-                source.refund_points(FOREIGN_CALL);
+                source.refund_points(FOREIGN_CALL_POINTS);
             }
         }
         if sees_responses && attempt.credentials == CredentialState::Unknown {
@@ -58,14 +58,14 @@ impl Engine {
             let source = self.sources.enter(path.source, seen.now);
             let needs_check = source.is_some_and(|source| {
                 source.note_invented_credentials(victim, limits, seen.now);
-                source.needs_check(limits)
+                source.claim_check(limits)
             });
             if needs_check {
                 self.schedule_check(captured, attempt.kind);
             }
         }
         let attempt = Attempt {
-            is_watched: sees_responses && self.watches(captured, &attempt),
+            is_watched: sees_responses && self.start_watching(captured, &attempt),
             ..attempt
         };
         let unanswered = if previous_key == 0 {
@@ -80,7 +80,7 @@ impl Engine {
             source.attempt = key;
         }
         if let Some(unanswered) = unanswered {
-            self.goes_on(
+            self.handle_next_attempt(
                 captured,
                 &attempt,
                 unanswered,

@@ -21,7 +21,7 @@ use crate::keyed::{Key, Purpose};
 use crate::table::Table;
 
 /// The maximum number of blocks of one address or one IPv6 /64 that are checked.
-const MAX_BLOCKS_OF_ONE: usize = 512;
+const MAX_BLOCKS_PER_SUBJECT: usize = 512;
 /// The maximum number of spared phones: as many as the kernel's two sets hold.
 const MAX_SPARED: usize = 262_144;
 /// The maximum number of transactions that are remembered, so that a repeated response does not
@@ -87,7 +87,7 @@ pub enum BlockChange {
 
 impl BlockChange {
     /// The maximum number of blocks that a sensor verifies. Further ones are not verified.
-    pub const MOST: usize = 65_536;
+    pub const MAX_VERIFIED: usize = 65_536;
     /// How long a sensor remembers that a system has answered a blocked source.
     pub const PROOF_LASTS: Duration = Duration::from_secs(3_600);
 }
@@ -108,7 +108,7 @@ struct Block {
     until: Timestamp,
     /// The number of the source's recent requests, which the system may still answer. It is set at
     /// the first response, when all earlier frames have been read.
-    owed: Option<u32>,
+    owed_responses: Option<u32>,
     answers: u32,
     settled_answers: u32,
 }
@@ -120,7 +120,7 @@ impl Block {
         if now.since(self.since) >= SETTLED_AFTER {
             self.settled_answers = self.settled_answers.saturating_add(1);
         }
-        self.owed.is_some_and(|owed| owed + SLACK < self.answers)
+        self.owed_responses.is_some_and(|owed| owed + SLACK < self.answers)
             || self.settled_answers >= SETTLED_ANSWERS
     }
 }
@@ -140,7 +140,7 @@ pub(super) struct Effects {
     slots: Box<[Slot]>,
     period_began: Timestamp,
     blocks: HashMap<Subject, Vec<Block>, Key>,
-    held: usize,
+    block_count: usize,
     spared: HashSet<(SocketAddr, IpAddr), Key>,
     counted: Table<u64, ()>,
     /// The responses that show a failed block and wait for confirmation, by system.
@@ -159,7 +159,7 @@ impl Effects {
             slots: vec![Slot::default(); 1 << SLOT_BITS].into(),
             period_began: Timestamp::ZERO,
             blocks: HashMap::with_hasher(key),
-            held: 0,
+            block_count: 0,
             spared: HashSet::with_hasher(key),
             counted: Table::new(MAX_COUNTED, key),
             waiting: BTreeMap::new(),
@@ -186,7 +186,7 @@ impl Effects {
 
     #[inline(always)]
     pub(super) fn may_be_blocked(&mut self, source: IpAddr) -> bool {
-        self.held != 0 && self.slot(source).is_some_and(|slot| slot.has_block)
+        self.block_count != 0 && self.slot(source).is_some_and(|slot| slot.has_block)
     }
 
     /// Whether packets of blocked sources are known to reach this system.
@@ -215,7 +215,7 @@ impl Effects {
     }
 
     fn begin(&mut self, source: IpAddr, reach: Reach, now: Timestamp, until: Timestamp) {
-        let is_full = self.held >= BlockChange::MOST;
+        let is_full = self.block_count >= BlockChange::MAX_VERIFIED;
         if is_full && !self.blocks.contains_key(&Subject::of(source)) {
             return;
         }
@@ -231,11 +231,11 @@ impl Effects {
             reach,
             since: now,
             until,
-            owed: None,
+            owed_responses: None,
             answers: 0,
             settled_answers: 0,
         };
-        let has_room = !is_full && blocks.len() < MAX_BLOCKS_OF_ONE;
+        let has_room = !is_full && blocks.len() < MAX_BLOCKS_PER_SUBJECT;
         match blocks
             .iter_mut()
             .find(|block| block.source == source && block.reach == reach)
@@ -244,7 +244,7 @@ impl Effects {
             Some(ended) => *ended = new,
             None if has_room => {
                 blocks.push(new);
-                self.held += 1;
+                self.block_count += 1;
             }
             None => {}
         }
@@ -254,7 +254,7 @@ impl Effects {
         let Some(blocks) = self.blocks.get_mut(&Subject::of(source)) else {
             return;
         };
-        self.held -= blocks
+        self.block_count -= blocks
             .extract_if(.., |block| {
                 block.source == source && reach_matches(block.reach)
             })
@@ -267,14 +267,14 @@ impl Effects {
     /// Replaces all blocks. A block that stays keeps its age and its counts.
     fn replace(&mut self, changes: &[BlockChange], now: Timestamp) {
         let mut old_blocks = std::mem::replace(&mut self.blocks, HashMap::with_hasher(self.key));
-        self.held = 0;
+        self.block_count = 0;
         self.spared.clear();
         for slot in self.slots.iter_mut() {
             slot.has_block = false;
         }
         for change in changes {
             if let BlockChange::Began(source, reach, _) = *change
-                && self.held < BlockChange::MOST
+                && self.block_count < BlockChange::MAX_VERIFIED
                 && let Some(earlier) = old_blocks.get_mut(&Subject::of(source))
                 && let Some(index) = earlier
                     .iter()
@@ -285,7 +285,7 @@ impl Effects {
                     .entry(Subject::of(source))
                     .or_insert_with(|| Vec::with_capacity(1));
                 blocks.push(earlier.swap_remove(index));
-                self.held += 1;
+                self.block_count += 1;
             }
             self.follow(*change, now);
         }
@@ -330,7 +330,7 @@ impl Effects {
             return false;
         };
         block
-            .owed
+            .owed_responses
             .get_or_insert(u32::from(slot.requests) + u32::from(slot.earlier_requests));
         let may_be_earlier =
             matches!(origin, Origin::Report { .. }) && now.since(block.since) < REPORTS_LAG;
@@ -429,7 +429,7 @@ impl Engine {
     fn should_be_dropped(&mut self, answer: Answer, now: Timestamp) -> bool {
         let source = answer.client.ip();
         self.effects.block_of(answer, now).is_some()
-            && !self.prepared.is_never(source)
+            && !self.prepared.is_never_blamed(source)
             && !self.prepared.is_allowed(source)
             && !self.prepared.is_on_allowlist(source)
             && !self

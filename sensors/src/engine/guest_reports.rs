@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 
-use super::coverage::EPHEMERAL;
+use super::coverage::FIRST_EPHEMERAL_PORT;
 use super::prepared::Origin;
 use super::{Engine, PacketContext};
 use crate::hep::Report;
@@ -194,7 +194,7 @@ impl Engine {
         // the other side opened. But a service sends no ClientHello, and seldom has a client's
         // port. The port is the only sign on a connection that is older than the sensor.
         let is_client =
-            || has_hello || source_port >= EPHEMERAL || self.tls_clients.0.get(&key).is_some();
+            || has_hello || source_port >= FIRST_EPHEMERAL_PORT || self.tls_clients.0.get(&key).is_some();
         if !seen.is_tunnelled
             && !seen.leaves_guest
             && self.prepared.is_protected(destination)

@@ -53,7 +53,7 @@ impl Engine {
         if is_unproven
             && may_hurt
             && (self.has_relationship(path, seen)
-                || self.may_frame_trunk(path, detection.rule, seen.now))
+                || self.may_be_forged_as_trunk(path, detection.rule, seen.now))
         {
             return Consequence::Note(NoteKind::SpoofSuspected);
         }
@@ -74,7 +74,7 @@ impl Engine {
 
     /// Whether forged packets may have triggered this rule in the name of a new trunk. A few are
     /// enough, so the trunk cannot wait for its third call.
-    fn may_frame_trunk(&mut self, path: Path, rule: Rule, now: Timestamp) -> bool {
+    fn may_be_forged_as_trunk(&mut self, path: Path, rule: Rule, now: Timestamp) -> bool {
         let is_about_form = matches!(
             rule,
             Rule::BlockedUserAgent
@@ -131,12 +131,12 @@ impl Engine {
     }
 
     /// Reports a note if phones were evicted from the full list of phones.
-    pub(super) fn note_crowded(
+    pub(super) fn report_evicted_phones(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         findings: &mut Vec<Finding>,
     ) {
-        if let Some(victim) = self.protected.take_crowded() {
+        if let Some(victim) = self.protected.take_evicted_system() {
             let flow = (
                 Path {
                     victim,
@@ -202,7 +202,7 @@ impl Engine {
                 detection.rule,
                 Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud
             )
-            && self.partners.has_beside(path.victim, path.source, now)
+            && self.partners.has_carrier_in_network(path.victim, path.source, now)
             && !self.protected.has(path.source, path.victim, now)
             && !self.prepared.policy.no_partners.contains(&path.source)
     }
@@ -352,7 +352,7 @@ impl Engine {
             return;
         }
         self.protected
-            .trunk_works(path.victim, path.victim_port, path.source, seen.now);
+            .record_working_trunk(path.victim, path.victim_port, path.source, seen.now);
         self.partners.reported(path.source, path.victim, seen.now);
         if !self.reports.note(
             Subject::of(path.victim),

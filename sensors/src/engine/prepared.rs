@@ -133,7 +133,7 @@ impl PreparedPolicy {
         }
     }
 
-    pub(super) fn is_never(&self, address: IpAddr) -> bool {
+    pub(super) fn is_never_blamed(&self, address: IpAddr) -> bool {
         self.never.binary_search(&address).is_ok()
     }
 
@@ -152,7 +152,7 @@ impl PreparedPolicy {
 
     /// Whether this is the address of a protected system.
     pub(super) fn is_protected(&self, address: IpAddr) -> bool {
-        self.is_never(address) || has(&self.policy.protected, address)
+        self.is_never_blamed(address) || has(&self.policy.protected, address)
     }
 
     /// Whether the cluster's log lists this address as a business partner of the system.

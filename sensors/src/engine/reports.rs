@@ -134,7 +134,7 @@ impl Engine {
     }
 
     /// Number of sources that have failed authentications.
-    pub fn striking_sources(&self) -> usize {
+    pub fn failing_sources(&self) -> usize {
         self.bad_registrations.sources()
     }
 }

@@ -4,7 +4,7 @@ use log_format::event::{AttackKind, NoteKind, Rule, Sanction};
 use log_format::time::Timestamp;
 use sip::{Message, NameAddr, StartLine, Uri};
 
-use super::answer::FOREIGN_CALL;
+use super::answer::FOREIGN_CALL_POINTS;
 use super::detection::Detection;
 use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::prefix_walk::is_foreign;
@@ -24,9 +24,9 @@ use crate::transaction::Path;
 /// The user name that carriers' SBCs put into keepalives. Other keepalives name no user.
 const KEEPALIVE: &[u8] = b"ping";
 /// A blocked user agent that administrators also use to test a system.
-const DIAGNOSTIC: &[u8] = b"sipsak";
+const DIAGNOSTIC_AGENT: &[u8] = b"sipsak";
 /// The offence points for an injection. A refused call to a foreign number has 2.
-const INJECTION: u16 = 3;
+const INJECTION_POINTS: u16 = 3;
 
 impl Engine {
     #[inline]
@@ -51,7 +51,7 @@ impl Engine {
                 self.note_forged(captured, kind, findings);
             }
             self.server_request(captured, kind, findings);
-            if opens(message) && !self.visibility.has_clients(path.victim) {
+            if is_opening_request(message) && !self.visibility.has_clients(path.victim) {
                 self.note_partner(captured, kind, true);
             }
             return;
@@ -79,7 +79,7 @@ impl Engine {
             kind,
             findings,
         );
-        if attempt.is_none() && captured.is_in_part() {
+        if attempt.is_none() && captured.may_lack_headers() {
             return self.truncated_request(path, seen);
         }
         // Invented credentials may be a guess, and do not make the request any better.
@@ -184,7 +184,7 @@ impl Engine {
             && source.take_challenge(user)
             && is_foreign(to_user)
         {
-            source.refund_points(FOREIGN_CALL);
+            source.refund_points(FOREIGN_CALL_POINTS);
         }
     }
 
@@ -207,7 +207,7 @@ impl Engine {
             Some(Claim::Blocked(agent)) => {
                 let mut detection = Detection::new(Rule::BlockedUserAgent, kind, is_proven, 1);
                 let may_be_monitoring =
-                    self.prepared.policy.limits.spares_monitoring && agent.starts_with(DIAGNOSTIC);
+                    self.prepared.policy.limits.spares_monitoring && agent.starts_with(DIAGNOSTIC_AGENT);
                 if may_be_monitoring && self.is_only_probing(captured, kind) {
                     detection.most = Sanction::Observe;
                 }
@@ -247,7 +247,7 @@ impl Engine {
                 return;
             };
             let is_proven = source.note_proof(is_proven, seen.now);
-            if let Some(count) = source.count_violation(Count::Points, INJECTION, limit, seen.now) {
+            if let Some(count) = source.count_violation(Count::Points, INJECTION_POINTS, limit, seen.now) {
                 self.detect_in_message(
                     captured,
                     Detection::new(Rule::UriInjection, kind, is_proven, count),
@@ -327,7 +327,7 @@ impl Engine {
                 seen.now,
             );
         }
-        let needs_check = source.needs_check(limits);
+        let needs_check = source.claim_check(limits);
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if has_enough_to_judge && kind == AttackKind::Register {
             source.has_changed_agent |= self.agents.id(message.user_agents.first()) != source.agent;
@@ -336,11 +336,11 @@ impl Engine {
             && self
                 .protected
                 .callers
-                .checks_steadily(path.source, path.victim, seen.now)
+                .record_steady_checks(path.source, path.victim, seen.now)
         {
             self.protected.report_trunk(path.source, path.victim);
             self.protected
-                .trunk_works(path.source, captured.source_port, path.victim, seen.now);
+                .record_working_trunk(path.source, captured.source_port, path.victim, seen.now);
         }
         if !is_within_limit {
             let detection = Detection::new(
@@ -454,7 +454,7 @@ impl Engine {
                 .has(path.source, path.victim, seen.now)
         {
             self.protected
-                .trunk_works(path.source, captured.source_port, path.victim, seen.now);
+                .record_working_trunk(path.source, captured.source_port, path.victim, seen.now);
         }
         self.judge_requests(captured, AttackKind::Invite, findings);
         let captured = &CapturedMessage {
@@ -526,7 +526,7 @@ impl Engine {
             seen,
             ..
         } = *captured;
-        if !self.prepared.is_never(path.source)
+        if !self.prepared.is_never_blamed(path.source)
             || self.user_agents.find(message.user_agents.iter()).is_none()
         {
             return;
@@ -621,7 +621,7 @@ impl Engine {
 }
 
 /// Whether a request starts something new outside a dialog.
-pub(super) fn opens(message: &Message<'_>) -> bool {
+pub(super) fn is_opening_request(message: &Message<'_>) -> bool {
     let is_in_call = message.to().is_some_and(|to| to.tag().is_some());
     !is_in_call && !matches!(message.method(), Some(b"ACK" | b"CANCEL" | b"BYE"))
 }
@@ -634,7 +634,7 @@ pub(super) fn is_within_rate(
     path: Path,
     now: Timestamp,
 ) -> bool {
-    source.may_ask(
+    source.count_plain_request(
         limits.requests,
         limits.protected_requests,
         || protected.knows(path.source, path.victim, now),

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use sip::StartLine;
 
 use super::detection::Detection;
-use super::request::opens;
+use super::request::is_opening_request;
 use super::{CapturedMessage, Engine, PacketContext, kind_of};
 use crate::detect::Answer;
 use crate::detect::outgoing::{Origin, OutgoingAttack, Request, Sender};
@@ -165,7 +165,7 @@ impl Engine {
             seen,
             ..
         } = *captured;
-        if !opens(message) {
+        if !is_opening_request(message) {
             return;
         }
         let credentials = message.credentials();

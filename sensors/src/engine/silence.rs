@@ -49,7 +49,7 @@ impl Silence {
 impl Engine {
     /// Whether the victim would check this attempt and answer a right password.
     #[inline]
-    pub(super) fn watches(
+    pub(super) fn start_watching(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         attempt: &Attempt,
@@ -81,14 +81,14 @@ impl Engine {
             && let Ok(message) = &sip::parse(datagram.payload)
         {
             self.transactions
-                .tried(path, (message, message.checked_branch().value));
+                .record_provisional(path, (message, message.checked_branch().value));
         }
     }
 
     /// Handles new credentials of a source whose last ones have no response yet. `is_replaced`
     /// means that the new attempt has replaced the last one in its transaction.
     #[inline(never)]
-    pub(super) fn goes_on(
+    pub(super) fn handle_next_attempt(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         next: &Attempt,

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use super::detection::{Detection, SourceFlow};
 use super::{Engine, PacketContext};
 use crate::detect::budgets::LENIENCE;
-use crate::detect::probes::{COMES_BACK, Monitoring};
+use crate::detect::probes::{MONITORING_RETURN_SECONDS, Monitoring};
 use crate::detect::protected::Neighbours;
 use crate::observation::Finding;
 use crate::table::Fill;
@@ -174,7 +174,7 @@ impl Engine {
             Monitoring::Perhaps if source.is_awaited => true,
             Monitoring::Perhaps if self.waiting.for_return.len() < MAX_WAITING => {
                 source.is_awaited = true;
-                let due = seen.now.after(Duration::from_secs(COMES_BACK.into()));
+                let due = seen.now.after(Duration::from_secs(MONITORING_RETURN_SECONDS.into()));
                 self.waiting.for_return.push_back(PendingDetection {
                     due,
                     flow,

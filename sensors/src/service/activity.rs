@@ -135,7 +135,7 @@ pub(super) enum Indicator {
 
 impl Indicator {
     /// The status that stands for a challenge, after which the system repeats its request.
-    pub(super) const GOES_ON: u16 = 100;
+    pub(super) const CHALLENGED_STATUS: u16 = 100;
 }
 
 /// A call to the system that rings, is answered, or is refused.

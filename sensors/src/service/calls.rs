@@ -10,14 +10,14 @@ use super::activity::{CallStep, Dialog};
 use super::ids::Id;
 
 /// How long a call may ring without a further response (Timer C, RFC 3261, 16.6).
-const RINGS: Duration = Duration::from_secs(200);
+const MAX_RING_TIME: Duration = Duration::from_secs(200);
 /// How long a call without a session timer counts after its last INVITE or UPDATE.
 const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
 /// Replaces [`LONGEST_CALL`] after a time without a sensor, in which the call's BYE may have been
 /// missed.
 const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
 /// How long a response may be repeated (64 x T1). An ended call is remembered for this long.
-const REPEATS: Duration = Duration::from_secs(32);
+const RETRANSMISSION_TIME: Duration = Duration::from_secs(32);
 /// The number of minutes over which the failure rate is computed.
 const MINUTES: u64 = 15;
 
@@ -144,13 +144,13 @@ impl Calls {
             .map(|leg| leg.stage);
         let lifetime = |timer: Option<u32>| {
             timer.map_or(LONGEST_CALL, |seconds| {
-                (Duration::from_secs(seconds.into()) + REPEATS).min(LONGEST_CALL)
+                (Duration::from_secs(seconds.into()) + RETRANSMISSION_TIME).min(LONGEST_CALL)
             })
         };
         let (stage, lifetime) = match (step, previous_stage) {
             (_, Some(Stage::Ended)) => return true,
             // A proxy's outgoing leg has the dialog of the incoming call.
-            (CallStep::Ringing, None | Some(Stage::Ringing)) => (Stage::Ringing, RINGS),
+            (CallStep::Ringing, None | Some(Stage::Ringing)) => (Stage::Ringing, MAX_RING_TIME),
             (CallStep::Answered { timer }, _)
             | (CallStep::Accepted { timer }, Some(Stage::Ringing)) => {
                 (Stage::Incoming, lifetime(timer))
@@ -174,13 +174,13 @@ impl Calls {
                     return true;
                 }
                 self.count_end(matches!(status, 408 | 500..=599), now);
-                (Stage::Ended, REPEATS)
+                (Stage::Ended, RETRANSMISSION_TIME)
             }
             (CallStep::Ended, Some(stage)) => {
                 if stage != Stage::Outgoing {
                     self.count_end(false, now);
                 }
-                (Stage::Ended, REPEATS)
+                (Stage::Ended, RETRANSMISSION_TIME)
             }
             _ => return true,
         };

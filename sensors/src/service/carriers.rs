@@ -20,7 +20,7 @@ const MAX_ADDRESSES: usize = 8;
 /// Refusals count as a failure when they involve this many different numbers, or reach the number
 /// in a row that the next constant gives.
 const NUMBERS: usize = 4;
-const ROW: u32 = 8;
+const CONSECUTIVE_REFUSALS: u32 = 8;
 /// How soon a system passes a carrier's refusal on to its caller.
 const PASSED_ON_WITHIN: Duration = Duration::from_secs(5);
 
@@ -52,7 +52,7 @@ struct Carrier {
 
 impl Carrier {
     fn fault(&self) -> Option<CarrierFault> {
-        let refuses = self.refused.numbers.len() >= NUMBERS || self.refused.count >= ROW;
+        let refuses = self.refused.numbers.len() >= NUMBERS || self.refused.count >= CONSECUTIVE_REFUSALS;
         let refusal = refuses.then_some(CarrierFault::Refuses(self.refused.status));
         self.is_silent().then_some(CarrierFault::Silent).or(refusal)
     }
@@ -61,7 +61,7 @@ impl Carrier {
         self.checks.is_silent() || self.calls.is_silent()
     }
 
-    fn responds_from(&mut self, address: SocketAddr) {
+    fn record_address(&mut self, address: SocketAddr) {
         if !self.addresses.contains(&address) {
             self.addresses.push_back(address);
             self.addresses
@@ -172,7 +172,7 @@ impl Carriers {
         }
         let carrier = self.enter(&target.host, now)?;
         carrier.is_known |= is_proof;
-        carrier.responds_from(target.address);
+        carrier.record_address(target.address);
         match target.purpose {
             Purpose::Check => carrier.answered_check(),
             Purpose::Call { .. } => return carrier.answered_call(target.user, status, now),
@@ -183,12 +183,12 @@ impl Carriers {
 
     /// Notes that a phone has registered from this address. A peer that was seen only there is that
     /// phone.
-    pub(super) fn is_phone(&mut self, address: SocketAddr) {
+    pub(super) fn forget_phone(&mut self, address: SocketAddr) {
         self.0.retain(|_, carrier| carrier.addresses != [address]);
     }
 
     /// Whether a carrier may be the reason for which the system refuses a call now.
-    pub(super) fn explain_refusal(&self, now: Timestamp) -> bool {
+    pub(super) fn may_explain_refusal(&self, now: Timestamp) -> bool {
         let has_refused =
             |streak: &RefusalStreak| streak.count != 0 && now.since(streak.at) <= PASSED_ON_WITHIN;
         self.0
@@ -256,7 +256,7 @@ impl Carriers {
             carrier.answers_checks |= former.answers_checks;
             carrier.takes_calls |= former.takes_calls;
             for address in former.addresses {
-                carrier.responds_from(address);
+                carrier.record_address(address);
             }
         }
     }

@@ -85,7 +85,7 @@ impl Completeness {
     }
 
     /// Notes that something was missed, so the wait for all phones begins again.
-    pub(super) const fn lose(&mut self, now: Timestamp) {
+    pub(super) const fn restart_observation(&mut self, now: Timestamp) {
         self.since = Some(now);
         self.has_restarted = false;
     }
@@ -150,7 +150,7 @@ impl Completeness {
             .take()
             .filter(|(_, last)| now.since(*last) < HOUR);
         if unseen.is_some_and(|(first, _)| now.since(first) > REPORT_TAKES) {
-            self.lose(now);
+            self.restart_observation(now);
         }
     }
 

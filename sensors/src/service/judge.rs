@@ -106,7 +106,7 @@ impl System {
         if Response::of(status) == Response::Fault
             && !self.phones.is_away(record, now)
             && self.counted.is_new(id)
-            && !self.carriers.explain_refusal(now)
+            && !self.carriers.may_explain_refusal(now)
         {
             self.phones_calls.refused(callee, status, now);
         }
@@ -142,7 +142,7 @@ impl System {
             self.phones.responded(address);
             let is_missed = self.offices.misses(address.ip());
             if target.purpose == Purpose::Check && self.phones.answered(address, is_missed, now) {
-                self.offices.is_back(address.ip());
+                self.offices.mark_back(address.ip());
             }
             return;
         }

@@ -102,13 +102,13 @@ impl Offices {
     }
 
     /// Notes that a phone at this address has registered or answered.
-    pub(super) fn is_back(&mut self, address: IpAddr) {
+    pub(super) fn mark_back(&mut self, address: IpAddr) {
         self.all = None;
         self.gone.remove(&address);
     }
 
     /// Notes that a phone has registered at a new address. Returns the gone offices where it was.
-    pub(super) fn has_moved(&mut self, device: Id) -> Vec<IpAddr> {
+    pub(super) fn take_former_offices(&mut self, device: Id) -> Vec<IpAddr> {
         self.gone
             .extract_if(.., |_, gone| gone.devices.contains(&device))
             .map(|(address, _)| address)

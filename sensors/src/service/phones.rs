@@ -22,12 +22,12 @@ const MAX_SECONDS: u32 = 7 * 24 * 3_600;
 /// How much earlier or later than usual a phone may refresh.
 const JITTER: Duration = Duration::from_secs(1);
 /// A shorter absence does not interrupt a phone's presence.
-const BREAK: Duration = Duration::from_secs(300);
+const MIN_ABSENCE: Duration = Duration::from_secs(300);
 /// A phone that disappeared within this time before the system stopped counts as cut off by the
 /// stop.
 const STOP_TAKES: Duration = Duration::from_secs(60);
 /// A phone that was absent for this long counts as intermittent, even if its whole office was gone.
-const NIGHT: Duration = Duration::from_secs(4 * 3_600);
+const LONG_ABSENCE: Duration = Duration::from_secs(4 * 3_600);
 
 /// An address of record and a contact.
 type Key = (Id, Id);
@@ -91,10 +91,10 @@ impl Binding {
         let away = self
             .gone_since(now)
             .map_or(Duration::ZERO, |since| now.since(since));
-        if away < BREAK || (self.is_exempted(now) && away < NIGHT) {
+        if away < MIN_ABSENCE || (self.is_exempted(now) && away < LONG_ABSENCE) {
             return self.presence.since;
         }
-        if !is_missed || away >= NIGHT {
+        if !is_missed || away >= LONG_ABSENCE {
             intermittent.note(self.device, now);
         }
         now
@@ -465,7 +465,7 @@ impl Phones {
     /// Handles a start of the system from older data, as after a restore. A long registration that
     /// was granted after `data_at` ends when the previous one did, and a first registration is
     /// lost. Short registrations are soon renewed anyway.
-    pub(super) fn go_back_to(&mut self, data_at: Timestamp, began: Timestamp) {
+    pub(super) fn roll_back_to(&mut self, data_at: Timestamp, began: Timestamp) {
         let is_unknown = |binding: &&mut Binding| {
             binding.is_awaited
                 && data_at < binding.refreshed_at
@@ -624,7 +624,7 @@ impl Phones {
             is_due(binding) && !is_missed(binding.phone.address.ip())
         }) {
             self.intermittent.note(record, now);
-            if now.since(binding.phone.until) >= NIGHT {
+            if now.since(binding.phone.until) >= LONG_ABSENCE {
                 self.intermittent.note(binding.device, now);
             }
         }

@@ -16,8 +16,8 @@ const BURST: usize = 5;
 const BURST_WITHIN: Duration = Duration::from_secs(600);
 const BURST_PARTIES: usize = 3;
 /// This many refusals in a row are a failure too, if they involve enough parties. No more are kept.
-const ROW: usize = 8;
-const ROW_PARTIES: usize = 2;
+const CONSECUTIVE_REFUSALS: usize = 8;
+const CONSECUTIVE_PARTIES: usize = 2;
 
 /// The calls that were refused since one rang or was answered.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub(super) struct Refusals {
 impl Refusals {
     pub(super) fn refused(&mut self, party: Id, status: u16, now: Timestamp) {
         self.row.push_back((now, party));
-        self.row.drain(..self.row.len().saturating_sub(ROW));
+        self.row.drain(..self.row.len().saturating_sub(CONSECUTIVE_REFUSALS));
         let reaches_limit = |within: Duration, refusals: usize, parties: usize| {
             let recent = || self.row.iter().filter(|(at, _)| now.since(*at) <= within);
             refusals <= recent().count()
@@ -40,7 +40,7 @@ impl Refusals {
         };
         if self.failure.is_some()
             || reaches_limit(BURST_WITHIN, BURST, BURST_PARTIES)
-            || reaches_limit(Duration::MAX, ROW, ROW_PARTIES)
+            || reaches_limit(Duration::MAX, CONSECUTIVE_REFUSALS, CONSECUTIVE_PARTIES)
         {
             self.failure = Some(status);
         }
@@ -61,7 +61,7 @@ impl Refusals {
 
     /// Adopts the state from the server's former host, unless this host already has an outcome.
     pub(super) fn merge(&mut self, former: Self) {
-        if self.outcome() == Outcome::Unknown && former.row.len() <= ROW {
+        if self.outcome() == Outcome::Unknown && former.row.len() <= CONSECUTIVE_REFUSALS {
             *self = former;
         }
     }

@@ -182,7 +182,7 @@ impl System {
         let is_missed = self.offices.misses(former.unwrap_or(address));
         self.completeness.granted(&grant, is_new, now);
         self.registrations.accepted((record, address));
-        self.offices.is_back(address);
+        self.offices.mark_back(address);
         if former != Some(address) {
             self.has_moved(ids::device(record, &grant.user_agent), now);
             if let Some(former) = former {
@@ -190,7 +190,7 @@ impl System {
             }
         }
         if is_new {
-            self.carriers.is_phone(grant.address);
+            self.carriers.forget_phone(grant.address);
         }
         let fits = !is_new || (has_room && self.phones.len() < MAX_PHONES);
         if fits {
@@ -200,7 +200,7 @@ impl System {
     }
 
     fn has_moved(&mut self, device: Id, now: Timestamp) {
-        for former in self.offices.has_moved(device) {
+        for former in self.offices.take_former_offices(device) {
             self.phones.leave_out(former, now);
         }
     }
@@ -226,7 +226,7 @@ impl System {
 
     /// Handles a gap between these times that is so long that the counts are unknown.
     pub(super) fn lose(&mut self, from: Timestamp, to: Timestamp) {
-        self.completeness.lose(to);
+        self.completeness.restart_observation(to);
         self.phones.exempt(from, to);
         self.calls.end_all();
         self.trunks.bridge_gap(to);
@@ -234,7 +234,7 @@ impl System {
     }
 
     /// Forgets all phones and calls, and returns how many there were. Failures stay.
-    pub(super) fn give_up(&mut self, now: Timestamp) -> usize {
+    pub(super) fn forget_phones_and_calls(&mut self, now: Timestamp) -> usize {
         let entries_before = self.len();
         self.phones.forget_all();
         self.lose(now, now);
@@ -285,11 +285,11 @@ impl System {
             former.phones,
             MAX_PHONES.min(self.phones.len() + free_slots),
         ) {
-            self.completeness.lose(now);
+            self.completeness.restart_observation(now);
         }
         self.merge_connections(former.connections, is_same_run, now);
         for (address, device) in present {
-            self.offices.is_back(address);
+            self.offices.mark_back(address);
             self.has_moved(device, now);
         }
         // The system may not run yet.

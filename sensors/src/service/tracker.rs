@@ -26,7 +26,7 @@ use crate::Coverage;
 pub use transfer::Arrival;
 
 /// The maximum number of phones and legs of calls of all systems together.
-const MAX_HELD: usize = 131_072;
+const MAX_ENTRIES: usize = 131_072;
 /// Once all systems together have this many connections, each gets only its guaranteed number.
 const MAX_CONNECTIONS: usize = 65_536;
 /// How long the systems of a departed server are kept, so that its next host can still fetch them.
@@ -159,7 +159,7 @@ impl Tracker {
         for activity in activities {
             let changes = activity.changes();
             self.has_changed |= changes != 0;
-            if entries + changes > MAX_HELD {
+            if entries + changes > MAX_ENTRIES {
                 entries -= self.free_slots_for(activity.system, changes, now);
             }
             let Some(system) = self.enter(activity.system) else {
@@ -169,7 +169,7 @@ impl Tracker {
             let before = system.connections.len();
             system.ingest(
                 activity,
-                MAX_HELD.saturating_sub(entries),
+                MAX_ENTRIES.saturating_sub(entries),
                 connections < MAX_CONNECTIONS,
                 now,
             );
@@ -218,7 +218,7 @@ impl Tracker {
             .filter(|system| customer_of(system) == largest_customer);
         its_systems
             .max_by_key(|system| system.len())
-            .map_or(0, |system| system.give_up(now))
+            .map_or(0, |system| system.forget_phones_and_calls(now))
     }
 
     /// Handles the gap since the last report.
@@ -276,7 +276,7 @@ impl Tracker {
 
     /// Notes traffic that the sensors cannot read.
     pub fn note_coverage(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
-        for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
+        for coverage_hint in coverage_hints.iter().take(Coverage::MAX_PER_DRAIN) {
             match *coverage_hint {
                 Coverage::Encrypted(port) => {
                     if let Some(system) = self.enter(port.ip()) {
@@ -323,7 +323,7 @@ impl Tracker {
             };
             if system.begin_run(began) {
                 if let Some(data_at) = data_at {
-                    system.phones.go_back_to(data_at, began);
+                    system.phones.roll_back_to(data_at, began);
                 }
                 self.has_changed = true;
             }
@@ -501,12 +501,12 @@ impl Tracker {
         if self.systems.is_empty() {
             return None;
         }
-        Some(sealed(KIND, encode_state(self).ok()?))
+        Some(with_checksum(KIND, encode_state(self).ok()?))
     }
 
     /// The tracker that was saved; `None` if the bytes are damaged or of an unknown format.
     pub fn restore(bytes: &[u8], now: Timestamp) -> Option<Self> {
-        let saved = unsealed(KIND, bytes)
+        let saved = verify_checksum(KIND, bytes)
             .map_or_else(|| format_1::read(bytes), |state| decode_state(state).ok());
         let mut tracker = Self {
             is_interrupted: true,
@@ -520,13 +520,13 @@ impl Tracker {
 }
 
 /// Appends the checksum.
-fn sealed(kind: &[u8], mut state: Vec<u8>) -> Vec<u8> {
+fn with_checksum(kind: &[u8], mut state: Vec<u8>) -> Vec<u8> {
     state.extend(ids::of(&[FORMAT, kind, &state]).to_le_bytes());
     state
 }
 
 /// The state, if its checksum is right.
-fn unsealed<'b>(kind: &[u8], bytes: &'b [u8]) -> Option<&'b [u8]> {
+fn verify_checksum<'b>(kind: &[u8], bytes: &'b [u8]) -> Option<&'b [u8]> {
     let (state, checksum) = bytes.split_last_chunk()?;
     (ids::of(&[FORMAT, kind, state]).to_le_bytes() == *checksum).then_some(state)
 }

@@ -22,9 +22,9 @@ type HeldKey = (Pair, u64);
 /// counts as several.
 const BUDGETS: [usize; 2] = [2_000, 1_000];
 const BYTES_OF_A_MESSAGE: usize = 2_048;
-/// The budget of all systems together. Beyond it, each still has [`ASSURED`] of either kind.
+/// The budget of all systems together. Beyond it, each still has [`GUARANTEED_BUDGET`] of either kind.
 const BUDGET_IN_ALL: usize = 10_000;
-const ASSURED: usize = 100;
+const GUARANTEED_BUDGET: usize = 100;
 /// The maximum number of systems with a budget in one second, and the most messages that wait for
 /// the host.
 const MAX_SYSTEMS: usize = 8_192;
@@ -62,7 +62,7 @@ impl Failures {
         Self([MAX_SYSTEMS; 2].map(|capacity| Table::new(capacity, key)))
     }
 
-    fn have_room(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
+    fn count_and_check(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
         self.0
             .iter_mut()
             .zip([pair, (system, system)])
@@ -165,7 +165,7 @@ impl Recorder {
             if is_refusal
                 && message.to().is_some_and(|to| is_own_number(to.user()))
                 && self.held.get(&id).is_some()
-                && self.refused_calls.have_room(pair, now)
+                && self.refused_calls.count_and_check(pair, now)
             {
                 self.release(id, now, true);
             }
@@ -204,7 +204,7 @@ impl Recorder {
                 self.release(id, now, false);
             }
         } else if (!is_challenge || 2 - u8::from(held.has_credentials) < held.challenges)
-            && self.failed_registrations.have_room(id.0, now)
+            && self.failed_registrations.count_and_check(id.0, now)
         {
             self.release(id, now, true);
         }
@@ -245,7 +245,7 @@ impl Recorder {
         let budget = if self.spent_in_all < BUDGET_IN_ALL {
             budget
         } else {
-            ASSURED
+            GUARANTEED_BUDGET
         };
         let has_room = *spent < budget && self.signals.len() < MAX_WAITING;
         if has_room {

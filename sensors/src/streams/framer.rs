@@ -295,14 +295,14 @@ impl Framer {
         let Some(response) = websocket::response(head) else {
             return match websocket::request(head) {
                 websocket::Request::Sip => {
-                    self.read_frames_behind(end);
+                    self.read_frames_after(end);
                     Progress::Framed(Framed::UpgradeAsked)
                 }
                 websocket::Request::Other => self.reject_head(),
             };
         };
         if response.opens(self.is_asked) {
-            self.read_frames_behind(end);
+            self.read_frames_after(end);
             return Progress::Again;
         }
         if !self.is_asked {
@@ -318,7 +318,7 @@ impl Framer {
         Progress::Framed(Framed::UpgradeRefused(response.status))
     }
 
-    fn read_frames_behind(&mut self, end: usize) {
+    fn read_frames_after(&mut self, end: usize) {
         self.read += end;
         self.scanned = 0;
         self.reading = Reading::Frames(Box::default());

@@ -12,7 +12,7 @@ use crate::wire::{PBX, Wire};
 type Guess = fn(&mut Wire, u16);
 
 /// The guesses until the whole address is dropped; 200 at most.
-fn guesses(wire: &mut Wire, guess: impl Fn(&mut Wire, u16)) -> u16 {
+fn guesses_until_dropped(wire: &mut Wire, guess: impl Fn(&mut Wire, u16)) -> u16 {
     let is_stopped = |wire: &Wire| {
         dropped(wire)
             .iter()
@@ -87,7 +87,7 @@ fn a_unknown_source_has_ten_guesses_in_every_form() {
         }),
     ];
     for (name, form) in forms {
-        assert_eq!(guesses(&mut line(), form), 10, "{name}");
+        assert_eq!(guesses_until_dropped(&mut line(), form), 10, "{name}");
     }
 }
 
@@ -98,7 +98,7 @@ fn a_unknown_source_has_ten_guesses_whatever_the_system_says_to_them() {
         .flat_map(|method| [400, 500, 503, 603].map(|status| (method, status)))
     {
         assert_eq!(
-            guesses(&mut line(), |wire, _| ask(method, 7_000, 31)
+            guesses_until_dropped(&mut line(), |wire, _| ask(method, 7_000, 31)
                 .attempt(wire, status)),
             10,
             "{method} {status}"
@@ -109,7 +109,7 @@ fn a_unknown_source_has_ten_guesses_whatever_the_system_says_to_them() {
 #[test]
 fn a_guess_without_a_response_counts_when_he_goes_on() {
     let unanswered = |method, accounts: u16, millis| {
-        guesses(&mut line(), |wire, number| {
+        guesses_until_dropped(&mut line(), |wire, number| {
             ask(method, 7_000, 31 + number % accounts)
                 .challenged(wire)
                 .request(wire, 900_000 + u64::from(number));
@@ -139,7 +139,7 @@ fn a_guess_without_a_response_counts_when_he_goes_on() {
 
 #[test]
 fn calls_that_the_system_has_tried_are_no_guesses() {
-    let count = guesses(&mut line(), |wire, number| {
+    let count = guesses_until_dropped(&mut line(), |wire, number| {
         let call = ask("INVITE", 7_000, 31).challenged(wire);
         let branch = 900_000 + u64::from(number);
         call.request(wire, branch);
@@ -195,7 +195,7 @@ fn known_source_that_he_gets_himself_buys_fifty() {
     for (name, scenario) in scenarios {
         let mut wire = line();
         scenario(&mut wire);
-        assert_eq!(guesses(&mut wire, from_new_ports), 50, "{name}");
+        assert_eq!(guesses_until_dropped(&mut wire, from_new_ports), 50, "{name}");
     }
 }
 
@@ -207,7 +207,7 @@ fn from_new_phones(wire: &mut Wire, number: u16) {
 }
 
 /// A wire on which the guesser's account works from as many ports as the list holds.
-fn line_with_all_his_ports() -> Wire {
+fn wire_with_full_port_list() -> Wire {
     let mut wire = line();
     for port in 30_000..30_016 {
         ask("REGISTER", port, "trial").attempt(&mut wire, 200);
@@ -217,7 +217,7 @@ fn line_with_all_his_ports() -> Wire {
 
 #[test]
 fn a_port_that_replaces_another_brings_no_new_second_line() {
-    let mut wire = line_with_all_his_ports();
+    let mut wire = wire_with_full_port_list();
     let first_drop = (1..200).find(|number| {
         from_new_phones(&mut wire, *number);
         !dropped(&wire).is_empty()
@@ -227,7 +227,7 @@ fn a_port_that_replaces_another_brings_no_new_second_line() {
 
 #[test]
 fn a_closed_port_counts_for_its_account_after_another_has_replaced_it() {
-    let mut wire = line_with_all_his_ports();
+    let mut wire = wire_with_full_port_list();
     // The second line stays at a port that is not replaced.
     ask("NOTIFY", 30_015, 31).attempt(&mut wire, 401);
     for number in 1..=50 {
@@ -244,7 +244,7 @@ fn a_closed_port_counts_for_its_account_after_another_has_replaced_it() {
 
 #[test]
 fn the_second_line_of_a_replaced_port_is_spared_at_any_port_of_its_account() {
-    let mut wire = line_with_all_his_ports();
+    let mut wire = wire_with_full_port_list();
     ask("REGISTER", 30_000, 31).attempt(&mut wire, 401);
     ask("REGISTER", 40_000, "trial").attempt(&mut wire, 200);
     for _ in 0..12 {
@@ -258,7 +258,7 @@ fn the_second_line_of_a_replaced_port_is_spared_at_any_port_of_its_account() {
 fn his_own_success_with_the_same_branch_clears_no_guess() {
     let mut wire = line();
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
-    let count = guesses(&mut wire, |wire, number| {
+    let count = guesses_until_dropped(&mut wire, |wire, number| {
         let attempts = [(31.to_string(), 401), ("trial".to_owned(), 200)].map(|(user, status)| {
             (
                 ask("REGISTER", 10_000 + number, user).challenged(wire),
@@ -281,7 +281,7 @@ fn a_success_that_the_server_repeats_for_a_guess_clears_none() {
     for pause in [0, 33] {
         let mut wire = line();
         ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
-        let count = guesses(&mut wire, |wire, number| {
+        let count = guesses_until_dropped(&mut wire, |wire, number| {
             if number == 40 {
                 let valid = ask("REGISTER", 7_000, "trial").challenged(wire);
                 valid.request(wire, 900_000);
@@ -354,7 +354,7 @@ fn calls_that_need_no_password_make_no_account_work() {
             .signed(&mut wire, "pbx", &nonce, 1)
             .gets(&mut wire, 200);
     }
-    assert_eq!(guesses(&mut wire, from_new_ports), 10);
+    assert_eq!(guesses_until_dropped(&mut wire, from_new_ports), 10);
 }
 
 #[test]
@@ -365,7 +365,7 @@ fn a_partner_of_one_system_is_a_unknown_source_at_another() {
         partners: vec![(other, WHO.into())],
         ..Default::default()
     });
-    assert_eq!(guesses(&mut wire, from_new_ports), 10);
+    assert_eq!(guesses_until_dropped(&mut wire, from_new_ports), 10);
 }
 
 #[test]
@@ -385,7 +385,7 @@ fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart()
     }
     for mut wire in [before, after] {
         assert_eq!(
-            guesses(&mut wire, |wire, number| ask(
+            guesses_until_dropped(&mut wire, |wire, number| ask(
                 "REGISTER",
                 5060,
                 900 + number % 2

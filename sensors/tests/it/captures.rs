@@ -32,7 +32,7 @@ fn verdicts_on_live_captures_agree_with_the_truth() {
             row.file,
             played.stopped
         );
-        let verdicts: Vec<&Verdict> = of_source(played, &row.source);
+        let verdicts: Vec<&Verdict> = verdicts_of_source(played, &row.source);
         table.note(&row, &verdicts);
         mismatches.extend(
             disagreements(&row, &verdicts)
@@ -151,7 +151,7 @@ fn disagreements(row: &Row, verdicts: &[&Verdict]) -> impl Iterator<Item = Strin
     [false_alarm, missed, late, slow].into_iter().flatten()
 }
 
-fn of_source<'a>(played: &'a Played, source: &str) -> Vec<&'a Verdict> {
+fn verdicts_of_source<'a>(played: &'a Played, source: &str) -> Vec<&'a Verdict> {
     played
         .verdicts
         .iter()
@@ -162,7 +162,7 @@ fn of_source<'a>(played: &'a Played, source: &str) -> Vec<&'a Verdict> {
 /// The only sources in published captures that must be blocked, with the frame of the first
 /// verdict. `UNfriendly-scanner` is not `friendly-scanner`, because names count from their start.
 /// Its From tag is that of SIPVicious.
-const OTHERS: [(&str, &str, u64); 2] = [
+const BLOCKED_IN_PUBLISHED_CAPTURES: [(&str, &str, u64); 2] = [
     (
         "acoustic__honeypot-log-2010-derived.pcap",
         "203.0.113.84",
@@ -182,7 +182,7 @@ fn verdicts_on_published_captures_agree_with_their_description() {
         let played = play(path);
         assert!(played.stopped.is_none(), "{file}: {:?}", played.stopped);
         assert!(played.statistics.packets > 0, "{file}");
-        let mut expected = OTHERS.iter().filter(|(name, ..)| *name == file);
+        let mut expected = BLOCKED_IN_PUBLISHED_CAPTURES.iter().filter(|(name, ..)| *name == file);
         for verdict in &played.verdicts {
             let source = verdict.observed.source.to_string();
             assert!(

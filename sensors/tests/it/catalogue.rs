@@ -31,7 +31,7 @@ pub(crate) fn request(method: &str, from: SocketAddrV4, to: Callee<'_>, number: 
 }
 
 /// A request outside a dialog.
-pub(crate) fn first(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u64) -> Vec<u8> {
+pub(crate) fn initial_request(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u64) -> Vec<u8> {
     request(method, from, to, number)
         .header("To", format!("<sip:{}@{}>", to.1, to.0.ip()))
         .build()
@@ -40,7 +40,7 @@ pub(crate) fn first(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u6
 /// A refused call. The ACK proves that the caller received the refusal.
 pub(crate) fn refused_call(wire: &mut Wire, from: SocketAddrV4, user: &str, status: u16) {
     let number = wire.fresh();
-    let invite = first("INVITE", from, (PBX, user), number);
+    let invite = initial_request("INVITE", from, (PBX, user), number);
     wire.send(from, PBX, &invite);
     let answer = Response::to(&sip::parse(&invite).unwrap(), status, "No").build();
     wire.send(PBX, from, &answer);
@@ -123,7 +123,7 @@ fn a1_a_sweep_over_protected_addresses_is_seen_even_if_nothing_follows() {
     let mut wire = wire();
     for host in 10..14 {
         let victim = SocketAddrV4::new([198, 51, 100, host].into(), 5060);
-        let options = first("OPTIONS", ATTACKER, (victim, "100"), u64::from(host));
+        let options = initial_request("OPTIONS", ATTACKER, (victim, "100"), u64::from(host));
         wire.send(ATTACKER, victim, &options);
     }
     assert_eq!(wire.verdicts, []);
@@ -148,7 +148,7 @@ fn a1_a_sweep_over_registrars_counts_for_any_user() {
             customer.at,
             &Response::to(&sip::parse(&signed).unwrap(), 200, "OK").build(),
         );
-        let options = first(
+        let options = initial_request(
             "OPTIONS",
             ATTACKER,
             (victim, &format!("{host}")),
@@ -278,7 +278,7 @@ fn a9_refused_calls_to_foreign_numbers_add_up() {
 #[test]
 fn a11_an_answered_foreign_call_by_a_unknown_source_is_reported() {
     let mut wire = wire();
-    let invite = first("INVITE", ATTACKER, (PBX, "00442039967796"), 1);
+    let invite = initial_request("INVITE", ATTACKER, (PBX, "00442039967796"), 1);
     wire.exchange(ATTACKER, &invite, |request| {
         Response::to(request, 200, "OK").build()
     });
@@ -427,7 +427,7 @@ fn a19_injections_in_the_user_part_add_up_and_parameters_do_not_count() {
         wire.send(
             ATTACKER,
             PBX,
-            &first("OPTIONS", ATTACKER, (PBX, "100'%20or%20'1'='1"), number),
+            &initial_request("OPTIONS", ATTACKER, (PBX, "100'%20or%20'1'='1"), number),
         );
     }
     assert_eq!(
@@ -449,7 +449,7 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
     wire.send(
         ATTACKER,
         decoy,
-        &first("OPTIONS", ATTACKER, (decoy, "100"), 1),
+        &initial_request("OPTIONS", ATTACKER, (decoy, "100"), 1),
     );
     assert_eq!(
         reported(&wire),
@@ -471,7 +471,7 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
         )
     );
     let mut wire = Wire::new(policy);
-    wire.send(ATTACKER, PBX, &first("INVITE", ATTACKER, (PBX, "9999"), 1));
+    wire.send(ATTACKER, PBX, &initial_request("INVITE", ATTACKER, (PBX, "9999"), 1));
     assert_eq!(
         reported(&wire),
         [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]
@@ -757,7 +757,7 @@ fn invented_credentials_at_one_system_excuse_no_sweep() {
 fn the_method_in_cseq_must_be_the_requests() {
     let mut wire = wire();
     for number in 0..30 {
-        let options = first("OPTIONS", ATTACKER, (PBX, "100"), number);
+        let options = initial_request("OPTIONS", ATTACKER, (PBX, "100"), number);
         let text = String::from_utf8(options)
             .unwrap()
             .replace("CSeq: 1 OPTIONS", "CSeq: 1 INVITE");
@@ -770,7 +770,7 @@ fn the_method_in_cseq_must_be_the_requests() {
 fn an_enumeration_is_found_without_seeing_answers() {
     let mut wire = wire();
     for number in 0..200 {
-        let register = first(
+        let register = initial_request(
             "REGISTER",
             ATTACKER,
             (PBX, &format!("{}", 100 + number)),
@@ -864,7 +864,7 @@ fn foreign_calls_with_credentials_are_no_fraud() {
         );
         let user = format!("00442079460{call:03}");
         let nonce = format!("call-{call}");
-        let plain = first("INVITE", caller.at, (PBX, &user), call);
+        let plain = initial_request("INVITE", caller.at, (PBX, &user), call);
         wire.exchange(caller.at, &plain, |request| {
             let value = format!("Digest realm=\"pbx\", nonce=\"{nonce}\"");
             Response::to(request, 407, "Proxy Authentication Required")
@@ -890,7 +890,7 @@ fn a_trunk_with_mostly_answered_calls_may_have_wrong_numbers() {
     let trunk = SocketAddrV4::new([192, 0, 2, 60].into(), 5060);
     for call in 0..40_u64 {
         let user = format!("+493012345{call:03}");
-        let invite = first("INVITE", trunk, (PBX, &user), call);
+        let invite = initial_request("INVITE", trunk, (PBX, &user), call);
         let status = if call % 4 == 3 { 404 } else { 200 };
         wire.exchange(trunk, &invite, |request| {
             Response::to(request, status, "x").build()
@@ -952,7 +952,7 @@ fn a32_acks_of_unknown_calls_are_a_flood_even_without_answers() {
     for (are_responses_seen, ack_count) in [(true, 150), (false, 1_100)] {
         let mut wire = wire();
         if are_responses_seen {
-            let options = first("OPTIONS", PBX, (PBX, "100"), 1);
+            let options = initial_request("OPTIONS", PBX, (PBX, "100"), 1);
             wire.exchange(PBX, &options, |request| {
                 Response::to(request, 200, "OK").build()
             });
@@ -974,7 +974,7 @@ fn messages_and_subscriptions_for_many_unknown_users_are_enumeration() {
     for method in ["SUBSCRIBE", "MESSAGE", "PUBLISH"] {
         let mut wire = wire();
         for user in 100..110 {
-            let probe = first(method, ATTACKER, (PBX, &user.to_string()), user);
+            let probe = initial_request(method, ATTACKER, (PBX, &user.to_string()), user);
             wire.exchange(ATTACKER, &probe, |request| {
                 Response::to(request, 404, "Not Found").build()
             });

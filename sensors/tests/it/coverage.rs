@@ -99,7 +99,7 @@ fn responses_from_unwatched_ports_count_if_our_system_sends_them_outside() {
     let many: Vec<_> = (10_000..11_000)
         .map(|port| udp((MACHINE, port), (OUTSIDE, 9), RESPONSE))
         .collect();
-    assert_eq!(coverage_hints(&many).len(), Coverage::MOST);
+    assert_eq!(coverage_hints(&many).len(), Coverage::MAX_PER_DRAIN);
 }
 
 #[test]

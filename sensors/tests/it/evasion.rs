@@ -7,7 +7,7 @@ use log_format::event::{Rule, Sanction};
 use sensors::Policy;
 use sip::builder::Response;
 
-use crate::catalogue::first;
+use crate::catalogue::initial_request;
 use crate::wire::{PBX, Registrar, Wire, ipv4, phone};
 
 const ATTACKER: [u8; 4] = [203, 0, 113, 66];
@@ -18,7 +18,7 @@ fn at(address: [u8; 4]) -> SocketAddrV4 {
 
 /// A conversation in which `to` accepts what `from` asks.
 fn exchange(from: SocketAddrV4, to: SocketAddrV4, number: u64) -> [Vec<u8>; 2] {
-    let request = first("OPTIONS", from, (to, "desk"), number);
+    let request = initial_request("OPTIONS", from, (to, "desk"), number);
     let answer = Response::to(&sip::parse(&request).unwrap(), 200, "OK").build();
     [ipv4(from, to, &request), ipv4(to, from, &answer)]
 }
@@ -89,7 +89,7 @@ fn forged_sources_push_out_no_business_partner() {
         wire.frame(&ipv4(
             forged,
             idle,
-            &first("OPTIONS", forged, (idle, "100"), u64::from(number) + 2),
+            &initial_request("OPTIONS", forged, (idle, "100"), u64::from(number) + 2),
         ));
     }
     assert!(
@@ -115,7 +115,7 @@ fn answers_in_a_tunnel_hide_no_enumeration() {
     let mut wire = Wire::new(Policy::default());
     for number in 0..20_u64 {
         let user = (100 + number).to_string();
-        let invite = first("INVITE", at(ATTACKER), (PBX, &user), number);
+        let invite = initial_request("INVITE", at(ATTACKER), (PBX, &user), number);
         wire.send(at(ATTACKER), PBX, &invite);
         let request = sip::parse(&invite).unwrap();
         wire.send(
@@ -138,7 +138,7 @@ fn forged_errors_hide_no_sweep() {
     let mut wire = Wire::new(Policy::default());
     for host in 1..=10_u8 {
         let system = at([198, 51, 100, host]);
-        let request = first("INVITE", at(ATTACKER), (system, "100"), u64::from(host));
+        let request = initial_request("INVITE", at(ATTACKER), (system, "100"), u64::from(host));
         wire.send(at(ATTACKER), system, &request);
         // "Host unreachable" about this request, but sent to the system instead of the attacker.
         let quoted = [

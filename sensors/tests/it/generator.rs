@@ -36,7 +36,7 @@ const SEEDS: [u64; 5] = [1, 2, 3, 4, 5];
 const MESSAGES: u64 = 60_000;
 
 /// A source and the verdicts about it.
-struct Judged {
+struct SourceOutcome {
     source: Ipv4Addr,
     kind: &'static str,
     /// Number of the packet by which it must be found.
@@ -55,7 +55,7 @@ fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
             BTreeSet::new(),
             "seed {seed}: verdicts on honest sources"
         );
-        for Judged {
+        for SourceOutcome {
             source,
             kind,
             deadline,
@@ -114,7 +114,7 @@ fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
 
 /// Plays a capture. Returns the verdicts about each source in the truth, and all other blamed
 /// sources.
-fn play(seed: u64) -> (Vec<Judged>, BTreeSet<IpAddr>) {
+fn play(seed: u64) -> (Vec<SourceOutcome>, BTreeSet<IpAddr>) {
     let mut generator = Generator::new(Settings {
         messages: MESSAGES,
         seed,
@@ -138,7 +138,7 @@ fn play(seed: u64) -> (Vec<Judged>, BTreeSet<IpAddr>) {
     }
     let outcomes = generator.truth().iter().map(|(address, source)| {
         let address = Ipv4Addr::from_bits(*address);
-        Judged {
+        SourceOutcome {
             source: address,
             kind: source.kind.name(),
             // The truth counts packets from 0.

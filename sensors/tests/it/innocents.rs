@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::event::{AttackKind, NoteKind, Rule, Sanction, Scope};
 use sip::builder::{Request, Response};
 
-use crate::catalogue::{acknowledge, first, refused_call, report, reported, request, wire};
+use crate::catalogue::{acknowledge, initial_request, refused_call, report, reported, request, wire};
 use crate::wire::{PASSWORD, PBX, Phone, Registrar, Wire, challenged, phone};
 
 pub(crate) const TRUNK: SocketAddrV4 =
@@ -15,7 +15,7 @@ pub(crate) const TRUNK: SocketAddrV4 =
 /// An answered and acknowledged call.
 pub(crate) fn answered_call(wire: &mut Wire, from: SocketAddrV4, user: &str) {
     let number = wire.fresh();
-    let invite = first("INVITE", from, (PBX, user), number);
+    let invite = initial_request("INVITE", from, (PBX, user), number);
     wire.send(from, PBX, &invite);
     let answer = Response::to(&sip::parse(&invite).unwrap(), 200, "OK").build();
     wire.send(PBX, from, &answer);
@@ -25,7 +25,7 @@ pub(crate) fn answered_call(wire: &mut Wire, from: SocketAddrV4, user: &str) {
 /// A call with credentials. It fails, and the response comes twice.
 fn signed_call(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
     let number = wire.fresh();
-    let invite = first("INVITE", caller.at, (PBX, user), number);
+    let invite = initial_request("INVITE", caller.at, (PBX, user), number);
     wire.send(caller.at, PBX, &invite);
     let nonce = format!("n{number}");
     let challenge = Response::to(
@@ -70,7 +70,7 @@ fn a_carrier_whose_border_controller_pings_many_systems_is_no_sweep() {
     let mut wire = wire();
     for host in 10..30 {
         let victim = SocketAddrV4::new([198, 51, 100, host].into(), 5060);
-        let ping = first("OPTIONS", TRUNK, (victim, "ping"), u64::from(host));
+        let ping = initial_request("OPTIONS", TRUNK, (victim, "ping"), u64::from(host));
         wire.send(TRUNK, victim, &ping);
         wire.send(
             victim,
@@ -277,7 +277,7 @@ fn a_system_that_checks_its_phones_is_no_scanner() {
     for method in ["OPTIONS", "INVITE"] {
         for number in 1..=20_u8 {
             let phone = SocketAddrV4::new([192, 168, 1, number].into(), 5060);
-            let probe = first(
+            let probe = initial_request(
                 method,
                 PBX,
                 (phone, &format!("{}", 100 + u16::from(number))),
@@ -318,7 +318,7 @@ fn acks_of_calls_that_kamailio_refuses_are_no_flood() {
     let mut wire = wire();
     for call in 0..150_u64 {
         let user = format!("{}", 100 + call % 5);
-        let invite = first("INVITE", TRUNK, (PBX, &user), call);
+        let invite = initial_request("INVITE", TRUNK, (PBX, &user), call);
         // A tag like Kamailio's, which is predictable and proves nothing.
         let tag = format!("028c63d1fdf1b1daa5c0338e3910468e.{call:08x}");
         let answer =

@@ -69,7 +69,7 @@ fn cut_off(wire: &Wire, size: u16) -> Vec<u16> {
         .collect()
 }
 
-const SCENES: [(&str, Scenario); 11] = [
+const SCENARIOS: [(&str, Scenario); 11] = [
     (
         "calls and lamps are refused after the right password",
         |wire, size| {
@@ -189,7 +189,7 @@ const SCENES: [(&str, Scenario); 11] = [
 
 #[test]
 fn no_working_phone_is_cut_off() {
-    for ((name, scenario), size) in SCENES
+    for ((name, scenario), size) in SCENARIOS
         .into_iter()
         .flat_map(|scenario| SIZES.map(|size| (scenario, size)))
     {
@@ -397,7 +397,7 @@ fn after_a_restart_the_host_s_phones_are_spared_and_without_them_only_single_por
         }
         wire.engine.restore_phones(phones, wire.now);
         if !phones.is_empty() {
-            SCENES[0].1(&mut wire, 9);
+            SCENARIOS[0].1(&mut wire, 9);
         }
         guess(&mut wire, PBX, 100);
         assert_eq!(dropped(&wire).first().map(|(scope, _)| *scope), expected);

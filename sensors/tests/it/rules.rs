@@ -39,7 +39,7 @@ fn an_office_behind_one_address_is_never_blocked_and_leaves_no_auth_failures() {
         wire.wait(Duration::from_secs(60 - 4));
     }
     assert_eq!(wire.verdicts, []);
-    assert_eq!(wire.engine.striking_sources(), 0);
+    assert_eq!(wire.engine.failing_sources(), 0);
     assert_eq!(wire.engine.statistics().auth_failures, 0);
     assert_eq!(wire.engine.statistics().sip_messages, 10 * 100 * 4);
     let now = wire.now;
@@ -81,7 +81,7 @@ fn an_office_that_answers_with_old_nonces_first_is_not_blocked() {
         });
     }
     assert_eq!(wire.verdicts, []);
-    assert_eq!(wire.engine.striking_sources(), 0);
+    assert_eq!(wire.engine.failing_sources(), 0);
     wire.wait(Duration::from_secs(5));
     let now = wire.now;
     assert_eq!(wire.auth_failures(now), []);

@@ -7,7 +7,7 @@ use log_format::event::{Evidence, NoteKind, Rule, Sanction, Scope};
 use sensors::{GuestNic, Policy, VirtualServer};
 use sip::builder::Response;
 
-use crate::catalogue::{first, refused_call};
+use crate::catalogue::{initial_request, refused_call};
 use crate::situations::talk::{is_blocked, register_at};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
@@ -74,7 +74,7 @@ fn guess(wire: &mut Wire, from: Address, at: SocketAddrV4, count: u32) {
 
 /// Sends OPTIONS for a user, which get a response if there is a status.
 fn options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, status: Option<u16>) {
-    let request = first("OPTIONS", from, (to, user), wire.fresh());
+    let request = initial_request("OPTIONS", from, (to, user), wire.fresh());
     wire.send(from, to, &request);
     wire.wait(Duration::from_millis(5));
     if let Some(status) = status {
@@ -294,7 +294,7 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
         wire.idle(Duration::from_secs(20));
     }
     for number in 0..500 {
-        let invite = first(
+        let invite = initial_request(
             "INVITE",
             sip_at(ATTACKER),
             (CARRIER, &format!("0049{number}")),
@@ -312,7 +312,7 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
         .map(|to| {
             (
                 to,
-                first("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh()),
+                initial_request("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh()),
             )
         })
         .collect();

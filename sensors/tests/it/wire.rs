@@ -289,7 +289,7 @@ pub(crate) fn challenged(request: &Message<'_>, nonce: &str, extra_parameters: &
 fn is_right(request: &Message<'_>) -> bool {
     request
         .credentials()
-        .is_some_and(|credentials| digest::is_right(&credentials, PASSWORD, "REGISTER"))
+        .is_some_and(|credentials| digest::matches_password(&credentials, PASSWORD, "REGISTER"))
 }
 
 /// A datagram in an IPv4 packet.

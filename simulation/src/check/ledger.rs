@@ -241,7 +241,7 @@ impl Ledger {
         )?;
         self.last_accepted_at = envelope.accepted_at;
         if envelope.command != HOUSEKEEPING {
-            once(&mut self.commands, envelope.command, index, || {
+            ensure_once(&mut self.commands, envelope.command, index, || {
                 format!("command {}", envelope.command)
             })?;
         }
@@ -250,7 +250,7 @@ impl Ledger {
             .first()
             .and_then(|recorded| submission_of(&recorded.event))
         {
-            once(&mut self.submissions, submission, index, || {
+            ensure_once(&mut self.submissions, submission, index, || {
                 format!("wish {}", submission.0)
             })?;
         }
@@ -287,7 +287,7 @@ impl Ledger {
     }
 }
 
-fn once<K: Ord>(
+fn ensure_once<K: Ord>(
     seen: &mut BTreeMap<K, LogIndex>,
     key: K,
     index: LogIndex,

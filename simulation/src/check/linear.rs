@@ -9,11 +9,11 @@ use node::Outcome;
 use projections::decide::CommandBody;
 
 use super::{Checker, Violation, ensure};
-use crate::workload::{MOST_CHANGES, Submission};
+use crate::workload::{MAX_SETTINGS_CHANGES, Submission};
 
 /// Maximum number of operations in a history, since a set of them is stored as a bit mask. A run
 /// has far fewer.
-const MOST: usize = 128;
+const MAX_OPERATIONS: usize = 128;
 
 /// The effect of an operation on the state.
 pub(super) trait Effect {
@@ -81,20 +81,20 @@ pub(super) fn is_linearizable<K: Effect, S: Ord + Clone>(
 /// An operation on the settings. Rejected operations are left out, since a leader that does not
 /// know yet that it was deposed may reject a valid change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Use {
+enum SettingsOperation {
     /// A successful change, with the version that its caller expected.
     Change { expected: u64 },
     /// A read, with the version that it returned.
     Read { version: u64 },
 }
 
-impl Effect for Use {
+impl Effect for SettingsOperation {
     fn is_read(&self) -> bool {
         matches!(self, Self::Read { .. })
     }
 }
 
-impl Use {
+impl SettingsOperation {
     fn apply(version: &u64, operation: &Self) -> Option<u64> {
         match operation {
             Self::Change { expected } => (version == expected).then_some(version + 1),
@@ -106,7 +106,7 @@ impl Use {
 /// The changes and reads of the settings in a run.
 #[derive(Default)]
 pub(super) struct Changes {
-    operations: Vec<Operation<Use>>,
+    operations: Vec<Operation<SettingsOperation>>,
 }
 
 impl Changes {
@@ -120,7 +120,7 @@ impl Changes {
         else {
             return;
         };
-        let kind = Use::Change {
+        let kind = SettingsOperation::Change {
             expected: *expected_version,
         };
         self.operations.push(Operation {
@@ -132,17 +132,17 @@ impl Changes {
 
     pub(super) fn note_read(&mut self, called: Duration, answered: Duration, version: u64) {
         // Reserves space for all changes. Without one of them, later reads would be inexplicable.
-        if self.operations.len() < MOST - MOST_CHANGES {
+        if self.operations.len() < MAX_OPERATIONS - MAX_SETTINGS_CHANGES {
             self.operations.push(Operation {
                 called,
                 answered,
-                kind: Use::Read { version },
+                kind: SettingsOperation::Read { version },
             });
         }
     }
 
     pub(super) fn check(&self) -> Result<(), Violation> {
-        let holds = is_linearizable(&self.operations, 0, Use::apply);
+        let holds = is_linearizable(&self.operations, 0, SettingsOperation::apply);
         ensure(holds, Checker::Linear, || {
             format!("no order explains {:?}", self.operations)
         })

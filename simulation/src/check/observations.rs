@@ -13,7 +13,7 @@ use crate::host::{Health, Host, ProcessId};
 use crate::workload::ObservationNumber;
 
 /// Number of missing observations that are described.
-const TOLD: usize = 4;
+const MAX_DESCRIBED: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Observations {
@@ -182,7 +182,7 @@ impl Observations {
     }
 
     pub(super) fn describe(&self, missing: &[ObservationNumber]) -> String {
-        let examples = missing.iter().take(TOLD);
+        let examples = missing.iter().take(MAX_DESCRIBED);
         let examples: Vec<_> = examples
             .map(|number| (number.0, self.made.get(number), self.spooled.get(number)))
             .collect();

@@ -141,8 +141,8 @@ impl Protection {
                 .map(|(address, _, until)| (address, until))
                 .collect()
         };
-        same(host, "blocks", &plan.blocked, &blocks_of(false))?;
-        same(host, "softly blocks", &plan.soft_blocked, &blocks_of(true))?;
+        ensure_same(host, "blocks", &plan.blocked, &blocks_of(false))?;
+        ensure_same(host, "softly blocks", &plan.soft_blocked, &blocks_of(true))?;
         let in_force = |(address, (is_manual, _)): &(&IpAddr, &(bool, Option<Timestamp>))| {
             self.is_denied(address, now) && (*is_manual || !self.is_allowed(address, now))
         };
@@ -151,12 +151,12 @@ impl Protection {
             .iter()
             .filter(in_force)
             .map(|(address, _)| IpNet::from(*address));
-        same(host, "denies", &plan.denied, &denied.collect())?;
+        ensure_same(host, "denies", &plan.denied, &denied.collect())?;
         let allowed = self
             .allowed
             .keys()
             .filter(|address| self.is_allowed(address, now));
-        same(
+        ensure_same(
             host,
             "allows",
             &plan.allowed,
@@ -168,7 +168,7 @@ impl Protection {
             .flatten()
             .map(|address| IpNet::from(*address))
             .collect();
-        same(host, "never blocks", &plan.never_block, &never)
+        ensure_same(host, "never blocks", &plan.never_block, &never)
     }
 
     /// At rest, a kernel that got single changes must have what the whole plan says.
@@ -216,7 +216,7 @@ fn live(mut plan: FirewallPlan, now: Timestamp) -> FirewallPlan {
     plan
 }
 
-fn same<T: PartialEq + std::fmt::Debug>(
+fn ensure_same<T: PartialEq + std::fmt::Debug>(
     host: HostId,
     what: &str,
     product: &T,

@@ -117,7 +117,7 @@ impl Checks {
             } else if let ComputeEvent::ServerMoved(moved) = event {
                 self.check_switch(moved.subject.id, machines)?;
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
-                self.check_kept(&removed.leftover, machines)?;
+                self.check_diverged_volume_kept(&removed.leftover, machines)?;
             } else if let ComputeEvent::TaskStarted(started) = event {
                 if matches!(
                     started.work,
@@ -267,7 +267,7 @@ impl Checks {
     }
 
     /// Checks that the volume of a reverted move is now a recovery point in the log.
-    fn check_kept(&mut self, leftover: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
+    fn check_diverged_volume_kept(&mut self, leftover: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
         let (Some(expected_writes), LeftoverKind::Diverged(_, id)) =
             (self.to_keep.remove(leftover), leftover.remains)
         else {

@@ -633,7 +633,7 @@ impl Engine {
     }
 
     /// Runs a machine that its source has handed over. Its lease may have ended on the way.
-    pub(super) fn take_in(
+    pub(super) fn receive_live_move(
         &mut self,
         ceph: &mut Ceph,
         epoch_token: EpochToken,

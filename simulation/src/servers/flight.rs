@@ -16,9 +16,9 @@ use super::engine::problem;
 use super::{STEP, Site, StepContext};
 
 /// The longest delay of a request's begin or end while faults are injected; most take far less.
-const SLOWEST: Duration = Duration::from_secs(12);
+const MAX_REQUEST_DELAY: Duration = Duration::from_secs(12);
 /// The longest extra delay of a request whose host process has ended.
-const LATEST: Duration = Duration::from_secs(6);
+const MAX_ABANDONED_DELAY: Duration = Duration::from_secs(6);
 /// How long a source waits for its target.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 /// How long the command of an update takes, and the wait after it.
@@ -74,7 +74,7 @@ impl Site {
     fn delay(&mut self) -> Duration {
         let is_slow = self.has_faults && self.prng.chance_per_mille(400);
         STEP + if is_slow {
-            self.prng.up_to(SLOWEST)
+            self.prng.up_to(MAX_REQUEST_DELAY)
         } else {
             Duration::ZERO
         }
@@ -98,7 +98,7 @@ impl Site {
                 | Action::AwaitArrival(_)
         );
         if !is_in_process && !needs_process && self.prng.chance_per_mille(500) {
-            flight.due += self.prng.between(Duration::ZERO, LATEST);
+            flight.due += self.prng.between(Duration::ZERO, MAX_ABANDONED_DELAY);
             self.engines
                 .entry(host)
                 .and_modify(|engine| engine.late.push(flight));
@@ -353,7 +353,7 @@ impl Site {
         }
         let target = self.engines.get_mut(&host)?;
         if is_connected && let Some(writes) = flight.handed_over {
-            let _arrival_result = target.take_in(&mut self.ceph, *epoch_token, definition, writes);
+            let _arrival_result = target.receive_live_move(&mut self.ceph, *epoch_token, definition, writes);
         }
         let answer = target.finish(
             &mut self.ceph,
@@ -387,7 +387,7 @@ impl Site {
         if flight.has_begun || to == host {
             return Some(true);
         }
-        if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
+        if !self.shells.get_mut(&to)?.check_or_request_confirmation(flight.since) {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
         Some(

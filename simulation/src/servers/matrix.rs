@@ -141,7 +141,7 @@ fn run<'a>(
             .iter()
             .flat_map(|step| moments.map(|moment| (*step, moment)))
         {
-            let Some(acting_host) = reach(&mut plain, id, step, moment)? else {
+            let Some(acting_host) = run_to_moment(&mut plain, id, step, moment)? else {
                 continue;
             };
             for interference in interferences(task(&plain, id)?, acting_host) {
@@ -152,7 +152,7 @@ fn run<'a>(
                 let mut copy = plain.clone();
                 copy.prng = Prng::new(cases);
                 copy.site.prng = Prng::new(!cases);
-                let work = suffer(&mut copy, id, interference).map_err(
+                let work = run_with_interference(&mut copy, id, interference).map_err(
                     |Violation { checker, detail }| {
                         let tail: Vec<_> = copy.tail().collect();
                         let case =
@@ -458,7 +458,7 @@ fn replica_without_base(
 
 /// Runs the simulation up to a moment of a task's step. Returns the host that carries the step out;
 /// `None`: the leader has ended the step before that moment, or has left it out.
-fn reach(
+fn run_to_moment(
     plain: &mut PlainCluster,
     id: TaskId,
     step: Step,
@@ -496,7 +496,7 @@ fn interferences(task: &Task, acting_host: HostId) -> Vec<Interference> {
         .collect()
 }
 
-fn suffer(
+fn run_with_interference(
     plain: &mut PlainCluster,
     id: TaskId,
     interference: Interference,

@@ -120,7 +120,7 @@ impl Engine {
             .is_some_and(|(_, gate)| gate.is_mute())
     }
 
-    fn held(&self) -> Vec<LocalServer> {
+    fn running_fenced_servers(&self) -> Vec<LocalServer> {
         let running = self
             .gates
             .iter()
@@ -137,7 +137,7 @@ impl Engine {
 
     fn hear(&mut self, network: &str, frame: &Frame, now: Duration) -> Vec<AgentAction> {
         let mut actions = Vec::new();
-        let local_servers = self.held();
+        let local_servers = self.running_fenced_servers();
         self.agent
             .hear(network, frame, &local_servers, now, &mut actions);
         actions
@@ -184,7 +184,7 @@ impl Site {
             .iter_mut()
             .filter(|(host, engine)| self.phones.has_working_agent(**host) && engine.has_power())
         {
-            let local_servers = engine.held();
+            let local_servers = engine.running_fenced_servers();
             let mut actions = Vec::new();
             engine.agent.tick(&local_servers, now, &mut actions);
             pending_actions.extend(actions.into_iter().map(|act| (*host, act)));

@@ -28,13 +28,13 @@ pub(super) const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
 /// How long a host is silent before it is marked inactive, as in the product.
 const INACTIVE_AFTER: Duration = Duration::from_secs(15);
 /// The length of the phase with faults.
-const ROUGH: Duration = Duration::from_secs(240);
+const FAULT_PHASE: Duration = Duration::from_secs(240);
 /// The longest absence of a host: longer than a task waits for a silent host.
 const LONGEST_ABSENCE: Duration = Duration::from_secs(80);
 /// The maximum number of changes that a host applies again after a crash.
-const MOST_REPLAYED: u64 = 6;
+const MAX_REPLAYED: u64 = 6;
 /// The maximum number of copies and moves that the leader starts in one second.
-pub(super) const MOST_DECISIONS: usize = 8;
+pub(super) const MAX_DECISIONS: usize = 8;
 /// How many of the last log entries are printed after a failure.
 const TAIL: usize = 30;
 
@@ -186,7 +186,7 @@ impl PlainCluster {
 
     /// In a seed with fence agents, picks one of three kinds for a cut, and may restart agents
     /// and the router.
-    fn vary(&mut self, host: HostId, disruption: Disruption) -> Disruption {
+    fn vary_disruption(&mut self, host: HostId, disruption: Disruption) -> Disruption {
         if !self.site.phones.has_agents {
             return disruption;
         }
@@ -217,7 +217,7 @@ impl PlainCluster {
     fn live(&mut self) -> Result<(), Violation> {
         self.site.enable_faults();
         let faults_per_mille = 5 + self.prng.below(40);
-        while self.now < ROUGH {
+        while self.now < FAULT_PHASE {
             let host = HostId::new(1 + self.prng.below(3));
             let disruption = if self.prng.chance_per_mille(150) {
                 Some(Disruption::Pause)
@@ -235,7 +235,7 @@ impl PlainCluster {
                     } else {
                         10
                     };
-                let disruption = self.vary(host, disruption);
+                let disruption = self.vary_disruption(host, disruption);
                 self.inject(host, disruption, absence);
             } else if self.prng.chance_per_mille(50) {
                 let until = self.now + self.prng.between(Duration::ZERO, 8 * STEP);
@@ -295,7 +295,7 @@ impl PlainCluster {
             Disruption::PowerCut => self.site.cut_power(id),
             Disruption::Process => self.site.kill_process(id),
         }
-        let replayed = usize::try_from(self.prng.below(MOST_REPLAYED)).unwrap_or(0);
+        let replayed = usize::try_from(self.prng.below(MAX_REPLAYED)).unwrap_or(0);
         host.applied = host.applied.saturating_sub(replayed);
         host.down_until = host.down_until.max(until);
         host.lags_until = until + 6 * STEP;
@@ -457,7 +457,7 @@ impl PlainCluster {
         for report in lapses.due(state, leader) {
             self.lead(CommandBody::compute(ComputeCommand::Report(report)))?;
         }
-        for _ in 0..MOST_DECISIONS {
+        for _ in 0..MAX_DECISIONS {
             let revision = self.state().revision();
             if self.now.subsec_millis() == 0 && self.state().may_be_due(START.after(self.now)) {
                 self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;

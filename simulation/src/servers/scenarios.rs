@@ -107,7 +107,7 @@ impl Fixture {
     }
 
     /// Gives the job a failover mode, and runs it once a day.
-    fn choose(&mut self, mode: FailoverMode, max_age_seconds: Option<u32>) -> Checked {
+    fn set_failover_mode(&mut self, mode: FailoverMode, max_age_seconds: Option<u32>) -> Checked {
         let paused = users::schedule("geo", Destination::Host(STANDBY, 1));
         let daily = Schedule {
             is_enabled: true,
@@ -220,7 +220,7 @@ fn serving_host(plain: &PlainCluster, server: ServerId) -> Option<HostId> {
 }
 
 fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(25, Some(STANDBY))?;
     fixture.pass(20)?;
@@ -236,7 +236,7 @@ fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checke
 }
 
 fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     let before = fixture.server()?.condition.clone();
     fixture.inject(HOME, Disruption::CutOff, 12);
     fixture.expect_after(11, None)?;
@@ -248,7 +248,7 @@ fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> C
 }
 
 fn a_dead_engine_service_leads_to_a_failover(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::Service, 60);
     fixture.expect_after(40, Some(STANDBY))
 }
@@ -276,7 +276,7 @@ fn a_new_leader_counts_from_its_election(fixture: &mut Fixture) -> Checked {
 }
 
 fn a_frozen_host_gets_no_lease_from_an_old_answer(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.until(|plain| {
         plain
             .site
@@ -333,14 +333,14 @@ fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) ->
 }
 
 fn a_stop_in_order_keeps_servers_on_for_the_long_lease(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::Stop, 90);
     fixture.expect_after(35, Some(HOME))?;
     fixture.expect_after(25, Some(STANDBY))
 }
 
 fn a_stop_without_a_majority_gets_no_long_lease(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.inject(HOME, Disruption::Stop, 60);
     fixture.expect_after(30, Some(STANDBY))
@@ -402,7 +402,7 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fix
 }
 
 fn a_server_whose_target_is_away_needs_no_lease(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(STANDBY, Disruption::Stop, 10);
     fixture.until(|plain| plain.state().is_away(STANDBY))?;
     fixture.inject(HOME, Disruption::CutOff, 60);
@@ -420,12 +420,12 @@ fn a_lease_is_kept_until_the_log_waives_it(fixture: &mut Fixture) -> Checked {
         plain: fixture.plain.clone(),
         pbx: fixture.pbx,
     };
-    other.choose(FailoverMode::Forced, None)?;
+    other.set_failover_mode(FailoverMode::Forced, None)?;
     other.pass(10)?;
     other.inject(HOME, Disruption::CutOff, 60);
     other.expect_after(30, Some(HOME))?;
 
-    fixture.choose(FailoverMode::Forced, None)?;
+    fixture.set_failover_mode(FailoverMode::Forced, None)?;
     fixture.plain.step()?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.pass(10)?;
@@ -434,7 +434,7 @@ fn a_lease_is_kept_until_the_log_waives_it(fixture: &mut Fixture) -> Checked {
 }
 
 fn a_server_that_does_not_fail_over_is_never_unplugged(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Manual, None)?;
+    fixture.set_failover_mode(FailoverMode::Manual, None)?;
     fixture.pass(10)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_to_stay(40)?;
@@ -448,9 +448,9 @@ fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture
         (FailoverMode::Manual, FailoverMode::Automatic),
     ];
     for (before, after) in changes {
-        fixture.choose(before, None)?;
+        fixture.set_failover_mode(before, None)?;
         fixture.pass(10)?;
-        fixture.choose(after, None)?;
+        fixture.set_failover_mode(after, None)?;
         for _ in 0..12 {
             let mut cut = Fixture {
                 plain: fixture.plain.clone(),
@@ -468,7 +468,7 @@ fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture
 }
 
 fn a_server_does_not_fail_over_in_a_circle(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     for (dead, next) in [(HOME, Some(STANDBY)), (STANDBY, Some(HOME)), (HOME, None)] {
         fixture.inject(dead, Disruption::PowerCut, 40);
         fixture.expect_after(30, next)?;
@@ -478,14 +478,14 @@ fn a_server_does_not_fail_over_in_a_circle(fixture: &mut Fixture) -> Checked {
 }
 
 fn many_silent_hosts_cause_no_failover(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.inject(VAULT, Disruption::PowerCut, 60);
     fixture.expect_after(50, None)
 }
 
 fn an_old_point_needs_a_person(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, Some(60))?;
+    fixture.set_failover_mode(FailoverMode::Automatic, Some(60))?;
     fixture.pass(61)?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.expect_after(40, None)?;
@@ -513,7 +513,7 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     fixture
         .plain
         .ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.settle(ComputeCommand::Run("geo".to_owned()))?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.pass(40)?;
@@ -660,7 +660,7 @@ fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> Checked 
 impl Fixture {
     /// Lets the gateway fence the server, whose failover is automatic.
     fn arm(&mut self) -> Checked {
-        self.choose(FailoverMode::Automatic, None)?;
+        self.set_failover_mode(FailoverMode::Automatic, None)?;
         self.plain.connect_phones()?;
         let pbx = self.pbx;
         self.until(|plain| plain.state().is_armed(pbx))
@@ -728,7 +728,7 @@ fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -
 }
 
 fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
-    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     let pbx = fixture.pbx;
     let before = fixture.server()?.condition.clone();
     let has_begun = |plain: &PlainCluster| {

@@ -26,9 +26,9 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// How long a process that stops gracefully tries to notify the cluster, as in the product.
 const LEAVE_WITHIN: Duration = Duration::from_secs(8);
 /// The longest delay of a grant on its way to the engine service.
-const SLOWEST_GRANT: Duration = Duration::from_secs(12);
+const MAX_GRANT_DELAY: Duration = Duration::from_secs(12);
 /// The longest delay of the second copy of a report about leases.
-const LATEST_REPORT: Duration = Duration::from_secs(60);
+const MAX_REPORT_DELAY: Duration = Duration::from_secs(60);
 /// The maximum number of times that effects cause further effects within one step.
 const MAX_ROUNDS: usize = 8;
 
@@ -106,7 +106,7 @@ impl Shell {
 
     /// Whether a majority has confirmed the host's state after `since`. If not, requests a
     /// confirmation.
-    pub(super) fn has_confirmed(&mut self, since: Duration) -> bool {
+    pub(super) fn check_or_request_confirmation(&mut self, since: Duration) -> bool {
         self.receiving.0 |= self.confirmed_at < Some(since);
         Some(since) <= self.confirmed_at
     }
@@ -447,7 +447,7 @@ impl Site {
                 if !engine.is_up() || (self.has_faults && self.prng.chance_per_mille(50)) =>
             {
                 let delay = if engine.is_up() {
-                    self.prng.up_to(SLOWEST_GRANT)
+                    self.prng.up_to(MAX_GRANT_DELAY)
                 } else {
                     Duration::ZERO
                 };
@@ -461,7 +461,7 @@ impl Site {
             Effect::Report(report) => {
                 if self.has_faults && self.prng.chance_per_mille(300) {
                     self.late_reports.push((
-                        at.now + self.prng.up_to(LATEST_REPORT),
+                        at.now + self.prng.up_to(MAX_REPORT_DELAY),
                         *host,
                         report.clone(),
                     ));

@@ -16,7 +16,7 @@ use super::engine::{POOL, SHARED, TEMPLATE};
 use crate::prng::Prng;
 
 /// The maximum number of servers. More would make a run slower, and collisions rarer.
-const MOST_SERVERS: usize = 3;
+const MAX_SERVERS: usize = 3;
 pub(super) const DATASET: &str = "vault";
 
 /// The router of the phones' network.
@@ -232,7 +232,7 @@ pub(super) fn command(
     let host = *prng.pick(hosts)?;
     let servers: Vec<_> = state.servers().collect();
     let plans: Vec<_> = state.plans().collect();
-    let has_room = servers.len() < MOST_SERVERS;
+    let has_room = servers.len() < MAX_SERVERS;
     if state.networks().next().is_none() {
         return network();
     }
@@ -307,12 +307,12 @@ pub(super) fn command(
         }
         _ => {
             let server = *prng.pick(&servers)?;
-            about(prng, state, server, host)?
+            command_for_server(prng, state, server, host)?
         }
     })
 }
 
-fn about(
+fn command_for_server(
     prng: &mut Prng,
     state: &Compute,
     server: &Server,
@@ -328,7 +328,7 @@ fn about(
             grace_seconds: None,
         },
         4 => ComputeCommand::Delete(server.id),
-        5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone(NewClone {
+        5..=6 if state.servers().count() < MAX_SERVERS => ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original: server.id,
             name: name(prng),

@@ -7,7 +7,7 @@ use node::spool_worker::SpoolOrder;
 use node::{EraseOrder, Input};
 
 use super::{Event, World};
-use crate::chapter_worker::{ChapterOrder, Other, Progress};
+use crate::chapter_worker::{ChapterOrder, PeerDisk, Progress};
 use crate::check::Violation;
 use crate::host::Host;
 use crate::repair_sources::Others;
@@ -18,7 +18,7 @@ const WORK_WITHIN: Duration = Duration::from_millis(400);
 /// chapter, or a host would never catch up.
 const FETCH_WITHIN: Duration = Duration::from_millis(40);
 /// Time before a failed attempt is repeated, as in the thread.
-const TRY_AGAIN: Duration = Duration::from_secs(5);
+const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 impl World {
     /// Passes an order to a host's chapters thread.
@@ -81,14 +81,14 @@ impl World {
             .and_then(|from| self.repair_source(id, from))
             .and_then(|from| {
                 let (disk, data) = self.hosts.get(&from)?.drive.place();
-                Some(Other {
+                Some(PeerDisk {
                     host: from,
                     disk: disk.clone(),
                     data: data.to_owned(),
                 })
             });
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.chapter_worker.meet(other);
+            host.chapter_worker.set_provider(other);
         }
     }
 
@@ -163,14 +163,14 @@ impl World {
                     self.now,
                     format_args!("host {id}: work on chapters failed: {error}"),
                 );
-                self.schedule(TRY_AGAIN, Event::ChapterWorkerFinishes(id, process_id));
+                self.schedule(RETRY_AFTER, Event::ChapterWorkerFinishes(id, process_id));
             }
         }
         Ok(())
     }
 
     /// Whether no running host has work on chapters left.
-    pub(super) fn is_workless(&self) -> bool {
+    pub(super) fn has_no_chapter_work(&self) -> bool {
         self.members
             .iter()
             .filter_map(|id| self.hosts.get(id))

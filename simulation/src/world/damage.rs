@@ -25,7 +25,7 @@ use crate::repair_sources::{Others, Running};
 use crate::spoil::{Folder, Spoil};
 
 /// Time after which a process that ended because of a damaged disk is restarted, as by `systemd`.
-pub(super) const STARTED_AGAIN: Duration = Duration::from_secs(1);
+pub(super) const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// Start of the error when no host can provide a chapter's seal.
 const LOST_SEAL: &str = "seal of chapter";
@@ -166,7 +166,7 @@ impl World {
         self.counters.refused_starts += 1;
         self.trace
             .line(self.now, format_args!("host {id}: does not start: {error}"));
-        self.schedule(STARTED_AGAIN, Event::Restart(id));
+        self.schedule(RESTART_DELAY, Event::Restart(id));
         Ok(())
     }
 
@@ -182,7 +182,7 @@ impl World {
         self.counters.halts += 1;
         self.trace
             .line(self.now, format_args!("host {id}: aborts: {panic_text}"));
-        self.crash(id, End::Killed, STARTED_AGAIN);
+        self.crash(id, End::Killed, RESTART_DELAY);
         Ok(())
     }
 
@@ -197,7 +197,7 @@ impl World {
             }
         }
         for id in bad {
-            self.crash(id, End::Killed, STARTED_AGAIN);
+            self.crash(id, End::Killed, RESTART_DELAY);
         }
     }
 
@@ -213,7 +213,7 @@ impl World {
         self.counters.halts += 1;
         self.trace
             .line(self.now, format_args!("host {id}: halts: {reason:?}"));
-        self.crash(id, End::Killed, STARTED_AGAIN);
+        self.crash(id, End::Killed, RESTART_DELAY);
         Ok(())
     }
 
@@ -375,7 +375,7 @@ impl Host {
                 || (path.starts_with(data.join("wal")) && name.ends_with(".wal"))
                 || Name::parse(name).is_some_and(|name| disk.without_defects(|| is_unsound(name)))
         };
-        let mut remaining = disk.spoiled();
+        let mut remaining = disk.bad_sectors();
         remaining.retain(|(path, _)| is_checked(path));
         remaining
     }

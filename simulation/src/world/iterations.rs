@@ -110,7 +110,7 @@ impl World {
                         format_args!("host {id}: {:?} is {outcome:?}", submission.number),
                     );
                     self.checks.answered(&submission, &outcome, self.now);
-                    self.go_on_administering(id, &submission, &outcome)?;
+                    self.continue_administering(id, &submission, &outcome)?;
                     match outcome {
                         Outcome::Committed { .. } => self.counters.committed += 1,
                         Outcome::Rejected(_) => self.counters.rejected += 1,

@@ -27,9 +27,9 @@ use crate::network::SendOutcome;
 use crate::workload::Submission;
 
 /// Maximum number of machines that join in a run.
-const MOST_MACHINES: u8 = 8;
+const MAX_MACHINES: u8 = 8;
 /// Minimum number of remaining hosts.
-const LEAST_HOSTS: usize = 2;
+const MIN_HOSTS: usize = 2;
 /// Maximum time between two checks by the administrator.
 const LOST_HOST_CHECK: Duration = Duration::from_secs(3);
 /// Maximum time between the admission and the start of a machine.
@@ -91,7 +91,7 @@ impl World {
 
     /// Lets a machine join. It needs a token first.
     pub(super) fn let_join(&mut self) {
-        if self.administrator.machines == MOST_MACHINES {
+        if self.administrator.machines == MAX_MACHINES {
             return;
         }
         self.administrator.machines += 1;
@@ -121,7 +121,7 @@ impl World {
             .filter(|host| **host != id && !leaving.contains(host))
             .count();
         let is_new = !leaving.contains(&id) && self.members.contains(&id);
-        if is_new && staying >= LEAST_HOSTS && self.can_lose(id) {
+        if is_new && staying >= MIN_HOSTS && self.can_lose(id) {
             self.dismiss(id);
         }
     }
@@ -288,7 +288,7 @@ impl World {
     }
 
     /// Takes the administrator's or a joining machine's next step after a host has answered.
-    pub(super) fn go_on_administering(
+    pub(super) fn continue_administering(
         &mut self,
         at: HostId,
         submission: &Submission,

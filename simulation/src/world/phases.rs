@@ -39,7 +39,7 @@ const ERASED_WITHIN: Duration = Duration::from_secs(240);
 /// Time within which removed files are overwritten with zeros.
 const CLEANED_WITHIN: Duration = Duration::from_secs(5);
 /// Interval of the checks.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs one seed. Passes each line of the trace to `echo`, if there is one.
 pub fn run(seed: u64, planted: Planted, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
@@ -170,11 +170,11 @@ impl World {
                     .map_or(Duration::ZERO, |_| servers::LONGER),
         )?;
         self.heal();
-        self.await_level(LEADER_WITHIN, "no host leads", Self::is_led)?;
-        self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)?;
+        self.await_condition(LEADER_WITHIN, "no host leads", Self::is_led)?;
+        self.await_condition(REST_WITHIN, "no rest", Self::is_at_rest)?;
         let is_settled: Level =
             |world| world.pending_work_of_servers().is_none() && world.is_at_rest();
-        self.await_level(SETTLED_WITHIN, "virtual servers do not settle", is_settled)?;
+        self.await_condition(SETTLED_WITHIN, "virtual servers do not settle", is_settled)?;
         if self.faults.erases() {
             self.grow_old()?;
         }
@@ -199,7 +199,7 @@ impl World {
         self.queue
             .retain(|_, event| !matches!(event, Event::Submission | Event::Sense(_)));
         self.run_until(self.now + CLEANED_WITHIN)?;
-        self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)
+        self.await_condition(REST_WITHIN, "no rest", Self::is_at_rest)
     }
 
     /// Waits for the erasure. A host that is off or joins meanwhile erases later, or never receives
@@ -214,11 +214,11 @@ impl World {
         {
             self.offline_host = Some(id);
             self.crash(id, End::PowerCut, ERASED_WITHIN);
-            self.await_level(ERASED_WITHIN, "nothing is erased", Self::is_erased)?;
+            self.await_condition(ERASED_WITHIN, "nothing is erased", Self::is_erased)?;
             self.offline_host = None;
             self.schedule(Duration::ZERO, Event::Restart(id));
         }
-        self.await_level(ERASED_WITHIN, "nothing is erased", Self::is_erased)
+        self.await_condition(ERASED_WITHIN, "nothing is erased", Self::is_erased)
     }
 
     /// Whether every running host has erased old data and has allowed its log to begin after the
@@ -288,7 +288,7 @@ impl World {
         Ok(())
     }
 
-    fn await_level(
+    fn await_condition(
         &mut self,
         within: Duration,
         failure_text: &str,
@@ -303,7 +303,7 @@ impl World {
                     self.describe()
                 )
             })?;
-            self.run_until(self.now + LOOK_EVERY)?;
+            self.run_until(self.now + CHECK_INTERVAL)?;
         }
         Ok(())
     }
@@ -328,7 +328,7 @@ impl World {
             ("observations are missing", |world| {
                 world.checks.all_observed(&world.hosts)
             }),
-            ("chapters are worked on", Self::is_workless),
+            ("chapters are worked on", Self::has_no_chapter_work),
             ("a lost host is not replaced", Self::is_replaced),
             ("a removed host does not know it", Self::is_farewell_heard),
             ("a host is not settled", |world| {

@@ -81,7 +81,7 @@ impl AcmeClient {
     pub fn new(fetcher: &Fetcher, settings: &AcmeSettings) -> Self {
         let fetcher = Fetcher {
             authorities: settings.directory_ca.clone(),
-            ..fetcher.guard_for(settings.may_be_inside)
+            ..fetcher.for_server(settings.may_be_inside)
         };
         Self {
             link: Link::new(fetcher),

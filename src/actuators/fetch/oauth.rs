@@ -34,7 +34,7 @@ const ASSERTION_SECONDS: u64 = 1_800;
 /// The timeout of the token endpoint.
 const TOKEN_TIME: Duration = Duration::from_secs(20);
 /// The maximum size of the endpoint's response in bytes. Microsoft's tokens have some thousands.
-const MAX_ANSWER: usize = 64 << 10;
+const MAX_ANSWER_BYTES: usize = 64 << 10;
 /// The longest time for which a token is reused, whatever the endpoint says.
 const MAX_LIFE: Duration = Duration::from_secs(3_600);
 
@@ -68,7 +68,7 @@ impl Fetcher {
         let form = form(oauth, &server.user, secret, now)?;
         let response = timeout(
             TOKEN_TIME,
-            self.guard_for(server.may_be_inside)
+            self.for_server(server.may_be_inside)
                 .post_form(&oauth.token_url, &form),
         )
         .await;
@@ -130,7 +130,7 @@ impl Fetcher {
                 request.body(body).map_err(|_| Reason::NoUrl)?,
             )
             .await?;
-        Ok((response.status(), read(response, MAX_ANSWER).await?))
+        Ok((response.status(), read(response, MAX_ANSWER_BYTES).await?))
     }
 }
 

@@ -4,7 +4,7 @@
 use log_format::event::FailureScope;
 
 /// Enhanced status codes (RFC 3463) with which providers refuse the account, and not one mail.
-const OF_THE_ACCOUNT: [&str; 10] = [
+const ACCOUNT_REFUSAL_CODES: [&str; 10] = [
     "5.4.5",   // Google: the limit of the day
     "5.1.8",   // Microsoft: the sender is blocked
     "5.1.90",  // Microsoft: the recipients of the day
@@ -17,7 +17,7 @@ const OF_THE_ACCOUNT: [&str; 10] = [
     "5.7.708", // Microsoft: no mail is taken from this address
 ];
 /// Words that reveal a sender's rate limit or quota when the status code is generic.
-const OF_A_LIMIT: [&str; 5] = [
+const LIMIT_WORDS: [&str; 5] = [
     "daily",
     "sending limit",
     "sending quota",
@@ -25,18 +25,18 @@ const OF_A_LIMIT: [&str; 5] = [
     "submissionquotaexceeded",
 ];
 /// Words with which servers refuse the name in EHLO, often only at the first recipient.
-const OF_THE_GREETING: [&str; 3] = ["helo", "ehlo", "greet"];
+const GREETING_WORDS: [&str; 3] = ["helo", "ehlo", "greet"];
 /// Status codes with which providers say that password authentication is disabled.
-const NO_PASSWORDS: [&str; 3] = ["5.7.30", "5.7.139", "5.7.9"];
+const PASSWORD_DISABLED_CODES: [&str; 3] = ["5.7.30", "5.7.139", "5.7.9"];
 
 /// Which mails must wait after a server has refused the recipient or the text of one.
 pub(super) fn scope(code: u16, text: &str) -> FailureScope {
     match code {
         // The server is closing the connection, or requires authentication.
         421 | 530 => FailureScope::Server,
-        _ if has_code(text, &OF_THE_ACCOUNT)
-            || has_word(text, &OF_A_LIMIT)
-            || has_word(text, &OF_THE_GREETING) =>
+        _ if has_code(text, &ACCOUNT_REFUSAL_CODES)
+            || has_word(text, &LIMIT_WORDS)
+            || has_word(text, &GREETING_WORDS) =>
         {
             FailureScope::Server
         }
@@ -48,9 +48,9 @@ pub(super) fn scope(code: u16, text: &str) -> FailureScope {
 /// Advice on a refusal, if its text suggests any. It is shown before the text, whose end may be cut
 /// off.
 pub(super) fn advice(text: &str) -> Option<&'static str> {
-    if has_code(text, &NO_PASSWORDS) {
+    if has_code(text, &PASSWORD_DISABLED_CODES) {
         Some("the provider takes no such sign-in: use OAuth 2, and allow SMTP AUTH for the mailbox")
-    } else if has_word(text, &OF_THE_GREETING) {
+    } else if has_word(text, &GREETING_WORDS) {
         Some("set a name for EHLO that the server takes")
     } else {
         None

@@ -29,7 +29,7 @@ use tokio_rustls::TlsConnector;
 use super::{CONNECT_TIME, Fetcher, Reason, Stream, Target, address, refusal};
 
 /// The maximum size of one reply in bytes: many times the longest list of extensions.
-const MAX_ANSWER: u64 = 16_384;
+const MAX_ANSWER_BYTES: u64 = 16_384;
 /// The timeout of QUIT. The mail is delivered by then.
 const QUIT_TIME: Duration = Duration::from_secs(1);
 /// The maximum number of challenges during authentication. LOGIN has two.
@@ -127,7 +127,7 @@ impl Fetcher {
         let body = format_mail(mail, &from, &to)?;
         let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
-        let hello = Ehlo::new(own_name(mail, tcp.local_addr().map_err(broke_off)?.ip()));
+        let hello = Ehlo::new(ehlo_name(mail, tcp.local_addr().map_err(connection_error)?.ip()));
         let mut session = Session {
             stream: BufReader::new(Box::new(tcp)),
             dialogue,
@@ -204,7 +204,7 @@ impl Fetcher {
         };
         let mut last_error = Reason::NoUrl;
         for address in self
-            .guard_for(server.may_be_inside)
+            .for_server(server.may_be_inside)
             .resolve(&target)
             .await?
         {
@@ -352,7 +352,7 @@ impl Session<'_> {
         for_this_mail(self.send_command(Data).await?)?;
         for_this_mail(
             self.send(
-                &with_end_mark(body),
+                &dot_stuffed(body),
                 format!("(the mail, {} bytes)", body.len()),
             )
             .await?,
@@ -366,22 +366,22 @@ impl Session<'_> {
 
     async fn send(&mut self, bytes: &[u8], logged_line: String) -> Result<Response, Undelivered> {
         self.dialogue.push(format!("> {logged_line}"));
-        self.stream.write_all(bytes).await.map_err(broke_off)?;
-        self.stream.flush().await.map_err(broke_off)?;
+        self.stream.write_all(bytes).await.map_err(connection_error)?;
+        self.stream.flush().await.map_err(connection_error)?;
         self.read_reply().await
     }
 
     async fn read_reply(&mut self) -> Result<Response, Undelivered> {
-        let mut limited = (&mut self.stream).take(MAX_ANSWER);
+        let mut limited = (&mut self.stream).take(MAX_ANSWER_BYTES);
         let mut answer = String::new();
         loop {
             let mut line = Vec::new();
             limited
                 .read_until(b'\n', &mut line)
                 .await
-                .map_err(broke_off)?;
+                .map_err(connection_error)?;
             if !line.ends_with(b"\n") {
-                return Err(broke_off(io::ErrorKind::UnexpectedEof.into()));
+                return Err(connection_error(io::ErrorKind::UnexpectedEof.into()));
             }
             let printable = Text::new(line.trim_ascii_end()).visible();
             self.dialogue.push(format!("< {printable}"));
@@ -415,7 +415,7 @@ fn reply_text(answer: &Response) -> String {
 }
 
 /// The name in EHLO: that of the settings, a full hostname, or the address (RFC 5321, 4.1.4).
-fn own_name(mail: &OutgoingMail<'_>, address: IpAddr) -> ClientId {
+fn ehlo_name(mail: &OutgoingMail<'_>, address: IpAddr) -> ClientId {
     let is_hostname_byte = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
     let is_public = |(_, last): (&str, &str)| !["", "local", "localdomain"].contains(&last);
     let is_fully_qualified = mail.hostname.bytes().all(is_hostname_byte)
@@ -428,7 +428,7 @@ fn own_name(mail: &OutgoingMail<'_>, address: IpAddr) -> ClientId {
     }
 }
 
-fn broke_off(error: io::Error) -> Undelivered {
+fn connection_error(error: io::Error) -> Undelivered {
     Undelivered::by_server(format!("the server broke off: {error}"))
 }
 
@@ -462,7 +462,7 @@ fn format_mail(
 
 /// Prepares a body for DATA by dot-stuffing: a line that begins with a dot gets another one (RFC
 /// 5321, 4.5.2).
-fn with_end_mark(body: &[u8]) -> Vec<u8> {
+fn dot_stuffed(body: &[u8]) -> Vec<u8> {
     let mut data = Vec::new();
     for line in body.split_inclusive(|byte| *byte == b'\n') {
         data.extend(line.first().filter(|first| **first == b'.'));
@@ -483,10 +483,10 @@ mod tests {
     #[test]
     fn no_line_of_a_body_ends_the_mail() {
         assert_eq!(
-            with_end_mark(b"a\r\n.\r\n.b\r\n"),
+            dot_stuffed(b"a\r\n.\r\n.b\r\n"),
             b"a\r\n..\r\n..b\r\n.\r\n"
         );
-        assert_eq!(with_end_mark(b"a"), b"a\r\n.\r\n");
+        assert_eq!(dot_stuffed(b"a"), b"a\r\n.\r\n");
     }
 
     #[tokio::test]

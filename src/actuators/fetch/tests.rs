@@ -17,7 +17,7 @@ use tokio_rustls::TlsAcceptor;
 use super::*;
 
 const LIST: &str = "192.0.2.1\n192.0.2.2\n";
-const MOST: usize = 64 * 1024;
+const MAX_BYTES: usize = 64 * 1024;
 
 /// A server on a loopback address that responds from a table and records its requests.
 struct MockHttpServer {
@@ -110,9 +110,9 @@ impl MockHttpServer {
             etag: etag.map(str::to_owned),
             modified: None,
         };
-        let wanted = Wanted {
+        let wanted = FetchRequest {
             url,
-            max_bytes: MOST,
+            max_bytes: MAX_BYTES,
             within,
             known: Some(&known),
         };
@@ -145,8 +145,8 @@ fn answer(request: &str, port: u16) -> Vec<u8> {
             &gzip(&gzip(LIST.as_bytes())),
         ),
         "/damaged" => response("200 OK", &gzip(LIST.as_bytes())[..20]),
-        "/bomb" => response("200 OK", &gzip(&vec![0; 32 * MOST])),
-        "/large" => response("200 OK", &vec![b'1'; MOST + 1]),
+        "/bomb" => response("200 OK", &gzip(&vec![0; 32 * MAX_BYTES])),
+        "/large" => response("200 OK", &vec![b'1'; MAX_BYTES + 1]),
         "/cut-off" => b"HTTP/1.1 200 OK\r\ncontent-length: 900\r\n\r\n1".to_vec(),
         "/old/place" => redirect("there?key=1"),
         "/old/there?key=1" => redirect("/list"),
@@ -192,9 +192,9 @@ async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
     for (path, expected_requests) in [("/elsewhere", 1), ("/in-clear", 1), ("/round", 4)] {
         let before = server.asked();
         let url = format!("https://localhost:{}{path}", server.port);
-        let wanted = Wanted {
+        let wanted = FetchRequest {
             url: &url,
-            max_bytes: MOST,
+            max_bytes: MAX_BYTES,
             within: Duration::from_secs(20),
             known: None,
         };
@@ -313,11 +313,11 @@ async fn authorities_are_read_as_windows_saves_them() {
 #[test]
 fn secrets_of_a_url_are_not_shown() {
     assert_eq!(
-        shown("https://example.net/list?key=secret"),
+        redacted_url("https://example.net/list?key=secret"),
         "https://example.net/list"
     );
     assert_eq!(
-        shown("https://me:secret@example.net/list#x"),
+        redacted_url("https://me:secret@example.net/list#x"),
         "https://example.net/list"
     );
     assert!(Target::parse("https://me:secret@example.net/list").is_none());

@@ -15,7 +15,7 @@ use super::links::{Kind, Link};
 
 /// The maximum number of devices, and of ports of each, that a message names. A hypervisor may have
 /// hundreds.
-const NAMED: usize = 12;
+const MAX_NAMES_SHOWN: usize = 12;
 
 /// A device of the configuration that is hooked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -218,10 +218,10 @@ pub(super) struct Names<'a, T>(pub(super) &'a [T]);
 
 impl<T: fmt::Display> fmt::Display for Names<'_, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, name) in self.0.iter().take(NAMED).enumerate() {
+        for (index, name) in self.0.iter().take(MAX_NAMES_SHOWN).enumerate() {
             write!(f, "{}{name}", if index == 0 { "" } else { ", " })?;
         }
-        match self.0.len().saturating_sub(NAMED) {
+        match self.0.len().saturating_sub(MAX_NAMES_SHOWN) {
             0 => Ok(()),
             more => write!(f, " and {more} more"),
         }
@@ -234,7 +234,7 @@ pub(super) struct DevicePorts<'a>(pub(super) &'a [Covered]);
 impl fmt::Display for DevicePorts<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut separator = "";
-        for Covered { device, ports } in self.0.iter().take(NAMED) {
+        for Covered { device, ports } in self.0.iter().take(MAX_NAMES_SHOWN) {
             write!(f, "{separator}{device}")?;
             separator = ", ";
             if !ports.is_empty() {
@@ -243,7 +243,7 @@ impl fmt::Display for DevicePorts<'_> {
                 separator = "; ";
             }
         }
-        match self.0.len().saturating_sub(NAMED) {
+        match self.0.len().saturating_sub(MAX_NAMES_SHOWN) {
             0 => Ok(()),
             more => write!(f, "{separator}{more} more devices"),
         }

@@ -148,7 +148,7 @@ pub(super) fn ranges(
 
 /// Whether all of our sets are there as they should be, and no other named one. (Anonymous sets
 /// belong to rules.)
-fn sets_fit(installed: &[parse::HeldSet]) -> bool {
+fn sets_fit(installed: &[parse::InstalledSet]) -> bool {
     /// `NFT_SET_ANONYMOUS`
     const ANONYMOUS: u32 = 1;
     let named: BTreeMap<&str, (u32, u32, u32)> = installed
@@ -162,7 +162,7 @@ fn sets_fit(installed: &[parse::HeldSet]) -> bool {
 /// Whether the chain is hooked where it should be. A newer kernel keeps the names of devices that
 /// went away, an older one forgets them: both are right.
 fn chain_fits(
-    installed: Option<&parse::HeldChain>,
+    installed: Option<&parse::InstalledChain>,
     layout: &Layout,
     coverage: &Coverage,
     links: &[Link],

@@ -38,10 +38,10 @@ use countries::Countries;
 use feeds::Feeds;
 
 /// The longest timeout of a block is a year. A longer block is renewed well before that.
-const LONGEST: Duration = Duration::from_secs(366 * 24 * 3_600);
+const MAX_TIMEOUT: Duration = Duration::from_secs(366 * 24 * 3_600);
 /// The shortest timeout. The kernel counts milliseconds and takes zero for "permanent", so anything
 /// shorter counts as ended.
-const SHORTEST: Duration = Duration::from_millis(1);
+const MIN_TIMEOUT: Duration = Duration::from_millis(1);
 /// Tolerated difference between the end of a block and the desired one: listing a full set takes a
 /// second, and clocks are corrected in small steps.
 const TOLERANCE: Duration = Duration::from_secs(2);
@@ -140,7 +140,7 @@ impl Kernel {
             customers: customers::WantedCustomerRules::default(),
             translated: String::new(),
         };
-        kernel.recall()?;
+        kernel.detect_awake_lists()?;
         kernel.ensure()?;
         Ok(kernel)
     }
@@ -206,7 +206,7 @@ impl Kernel {
         desired: &Desired,
         now: Timestamp,
     ) -> Result<Drift, FirewallError> {
-        self.let_sleep(desired, now)?;
+        self.remove_rules_of_empty_lists(desired, now)?;
         let table = self.ensure()?;
         let table_ref = inspect::table_ref(&self.layout);
         self.mirror
@@ -320,7 +320,7 @@ impl Kernel {
                 return Err(error);
             }
         };
-        self.fast_path_follows(edits, &outcomes);
+        self.update_fast_path(edits, &outcomes);
         let mut tally = Tally::default();
         for (edit, outcome) in edits.iter().zip(outcomes) {
             self.mirror.note(edit, outcome, now);
@@ -346,7 +346,7 @@ impl Kernel {
             let want = match (intent, self.mirror.may_hold(set, range.only())) {
                 (Intent::Held { timeout }, true) => Want::Put { timeout },
                 (Intent::Held { .. }, false) if self.mirror.room(set) == 0 => {
-                    refused.push(no_room(set, range));
+                    refused.push(set_full_refusal(set, range));
                     continue;
                 }
                 (Intent::Held { timeout }, false) => Want::Added { timeout },
@@ -629,7 +629,7 @@ impl Kernel {
             |single: &Single| self.list_for(set.list, address(set.family, single.at)) != set.list;
         let surplus = self.mirror.singles(set).filter(|(single, until)| {
             !wanted.contains_key(single)
-                && (has_moved(single) || !ends_by_itself(set, until.since(now)))
+                && (has_moved(single) || !may_stay_until_expiry(set, until.since(now)))
         });
         edits.extend(surplus.map(|(single, _)| edit(single, Want::Gone)));
         let freed = edits.len().saturating_sub(edits_before);
@@ -639,7 +639,7 @@ impl Kernel {
             match self.mirror.end(set, single) {
                 Some(until) if close(until, timeout, now) => {}
                 Some(_) => edits.push(edit(single, Want::Put { timeout })),
-                None if free_slots == 0 => refused.push(no_room(set, single.into())),
+                None if free_slots == 0 => refused.push(set_full_refusal(set, single.into())),
                 None => {
                     free_slots = free_slots.saturating_sub(1);
                     edits.push(edit(single, Want::Added { timeout }));
@@ -737,7 +737,7 @@ impl Tally {
             Outcome::Removed => &mut self.removed,
             Outcome::Nothing => return,
             Outcome::Full => {
-                return self.full.push(no_room(edit.set, edit.range));
+                return self.full.push(set_full_refusal(edit.set, edit.range));
             }
         };
         *counter = counter.saturating_add(1);
@@ -781,7 +781,7 @@ enum Granted {
     No,
 }
 
-fn no_room(set: SetId, range: Range) -> Refused {
+fn set_full_refusal(set: SetId, range: Range) -> Refused {
     Refused {
         address: address(set.family, range.first),
         cause: Refusal::Full(set.name()),
@@ -790,7 +790,7 @@ fn no_room(set: SetId, range: Range) -> Refused {
 
 /// Converts a duration into a timeout that the kernel can keep; `None` if it is over.
 fn timeout(lasts: Duration) -> Option<Duration> {
-    (lasts >= SHORTEST).then(|| lasts.min(LONGEST))
+    (lasts >= MIN_TIMEOUT).then(|| lasts.min(MAX_TIMEOUT))
 }
 
 /// The maximum timeout of a list's elements.
@@ -802,11 +802,11 @@ const fn longest(list: List) -> Duration {
         | List::DeniedNets
         | List::PortBlocks
         | List::Blocked
-        | List::Soft => LONGEST,
-        List::BlockedNets | List::Feeds | List::FeedNets | List::Home | List::Countries => LONGEST,
-        List::Flooded | List::Pairs | List::SoftPairs | List::PairPorts => LONGEST,
-        List::PartlyBlocked | List::OfCountry(_) => LONGEST,
-        List::SystemPorts | List::AroundPhones | List::SparedPhones => LONGEST,
+        | List::Soft => MAX_TIMEOUT,
+        List::BlockedNets | List::Feeds | List::FeedNets | List::Home | List::Countries => MAX_TIMEOUT,
+        List::Flooded | List::Pairs | List::SoftPairs | List::PairPorts => MAX_TIMEOUT,
+        List::PartlyBlocked | List::OfCountry(_) => MAX_TIMEOUT,
+        List::SystemPorts | List::AroundPhones | List::SparedPhones => MAX_TIMEOUT,
         List::Probe => PROBE_LONGEST,
     }
 }
@@ -822,7 +822,7 @@ fn close(until: Timestamp, wanted: Option<Duration>, now: Timestamp) -> bool {
 /// Whether a surplus element may stay. A provisional block or a registered source that this process
 /// does not know ends by itself; an earlier run of this host may have made it. An element whose
 /// time is over is gone, or goes with the kernel's next sweep.
-fn ends_by_itself(set: SetId, remaining: Duration) -> bool {
+fn may_stay_until_expiry(set: SetId, remaining: Duration) -> bool {
     remaining.is_zero()
         || matches!(set.list, List::Home | List::Probe)
         || (set.list == List::Provisional && remaining <= PROVISIONAL_LONGEST)

@@ -20,7 +20,7 @@ use super::wire::TableRef;
 /// How long after its end an element may still be there: the caller's clock is not the kernel's.
 const CLOCK_SLACK: Duration = Duration::from_secs(5);
 /// The maximum number of attempts to read everything while no other program changes the rules.
-const MAX_READINGS: u32 = 8;
+const MAX_READ_ATTEMPTS: u32 = 8;
 
 /// What is known of the kernel's sets.
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ impl Mirror {
         if self.known_at == Some(before) {
             return Ok(());
         }
-        for _ in 0..MAX_READINGS {
+        for _ in 0..MAX_READ_ATTEMPTS {
             self.read(netlink, table_ref, now)?;
             let after = netlink.foreign_changes()?;
             if before == after {

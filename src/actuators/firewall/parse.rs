@@ -35,7 +35,7 @@ pub(super) fn comment(attributes: Attributes<'_>, kind: u16) -> Option<&str> {
 
 /// A chain with its hook, if it has one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct HeldChain {
+pub(super) struct InstalledChain {
     pub(super) name: String,
     /// Hook number and priority.
     pub(super) hook: Option<(u32, i32)>,
@@ -44,7 +44,7 @@ pub(super) struct HeldChain {
 }
 
 /// Reads a chain; `None` if it belongs to another table.
-pub(super) fn chain(of_table: &str, attributes: Attributes<'_>) -> Option<HeldChain> {
+pub(super) fn chain(of_table: &str, attributes: Attributes<'_>) -> Option<InstalledChain> {
     if attributes.text(attribute::TABLE) != Some(of_table) {
         return None;
     }
@@ -59,7 +59,7 @@ pub(super) fn chain(of_table: &str, attributes: Attributes<'_>) -> Option<HeldCh
     devices.extend(hook.text(attribute::HOOK_DEVICE).map(str::to_owned));
     devices.sort();
     devices.dedup();
-    Some(HeldChain {
+    Some(InstalledChain {
         name: attributes.text(attribute::CHAIN_NAME)?.to_owned(),
         hook: number.zip(priority),
         devices,
@@ -68,7 +68,7 @@ pub(super) fn chain(of_table: &str, attributes: Attributes<'_>) -> Option<HeldCh
 
 /// A set's definition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct HeldSet {
+pub(super) struct InstalledSet {
     pub(super) name: String,
     /// `NFT_SET_…` flags.
     pub(super) flags: u32,
@@ -78,9 +78,9 @@ pub(super) struct HeldSet {
 }
 
 /// Reads a set's definition.
-pub(super) fn set(attributes: Attributes<'_>) -> Option<HeldSet> {
+pub(super) fn set(attributes: Attributes<'_>) -> Option<InstalledSet> {
     let description = attributes.inside(attribute::SET_DESCRIPTION);
-    Some(HeldSet {
+    Some(InstalledSet {
         name: attributes.text(attribute::SET_NAME)?.to_owned(),
         flags: attributes.number(attribute::SET_FLAGS).unwrap_or(0),
         key_bytes: attributes.number(attribute::SET_KEY_BYTES)?,
@@ -129,7 +129,7 @@ pub(super) fn tracked(attributes: Attributes<'_>) -> Option<Tracked> {
 
 /// One element of a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct HeldElement {
+pub(super) struct InstalledElement {
     /// The address, and whether it closes a range.
     pub(super) end: RangeEnd,
     /// The port, in sets of ports; elsewhere 0.
@@ -144,14 +144,14 @@ pub(super) struct HeldElement {
 pub(super) fn elements(
     attributes: Attributes<'_>,
     set: SetId,
-) -> impl Iterator<Item = HeldElement> {
+) -> impl Iterator<Item = InstalledElement> {
     attributes
         .inside(attribute::LIST_ELEMENTS)
         .filter(|(kind, _)| *kind == attribute::LIST_ELEMENT)
         .filter_map(move |(_, value)| element(Attributes::of(value), set))
 }
 
-fn element(attributes: Attributes<'_>, set: SetId) -> Option<HeldElement> {
+fn element(attributes: Attributes<'_>, set: SetId) -> Option<InstalledElement> {
     let value = attributes
         .inside(attribute::ELEMENT_KEY)
         .value(attribute::DATA_VALUE)?;
@@ -178,7 +178,7 @@ fn element(attributes: Attributes<'_>, set: SetId) -> Option<HeldElement> {
         .long(attribute::ELEMENT_EXPIRATION)
         .or_else(|| attributes.long(attribute::ELEMENT_TIMEOUT))
         .map(Duration::from_millis);
-    Some(HeldElement {
+    Some(InstalledElement {
         end: RangeEnd { at, side },
         port,
         to,

@@ -53,7 +53,7 @@ pub(super) const CHAIN: &str = "ingress";
 pub(super) const TRANSLATED: &str = "translated";
 /// The maximum length of the ports in a rule's comment. The kernel takes 128 bytes with the closing
 /// zero.
-const NAMED_PORTS: usize = 96;
+const MAX_PORTS_TEXT_BYTES: usize = 96;
 /// The port of name servers.
 const DNS: u16 = 53;
 /// The port from which phones load their files.
@@ -159,7 +159,7 @@ fn pass_other_ports(
     let all =
         ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
     (!block_ports.is_empty()).then(|| Rule {
-        comment: format!("accept udp except to {}", named(&all)),
+        comment: format!("accept udp except to {}", abbreviated(&all)),
         statement: format!("udp dport != {{ {all} }} accept"),
     })
 }
@@ -258,7 +258,7 @@ fn drop_rule(name: &str, source: &str, ports: &str) -> Rule {
         };
     }
     Rule {
-        comment: format!("drop {name} to {}", named(ports)),
+        comment: format!("drop {name} to {}", abbreviated(ports)),
         statement: format!(
             "{source} meta l4proto {{ tcp, udp }} th dport {{ {ports} }} counter name \"{name}\" drop"
         ),
@@ -269,7 +269,7 @@ fn drop_rule(name: &str, source: &str, ports: &str) -> Rule {
 fn count_once(repeats: &[DeviceName]) -> Option<Rule> {
     let names: Vec<&str> = repeats.iter().map(DeviceName::get).collect();
     (!names.is_empty()).then(|| Rule {
-        comment: format!("count once {}", named(&names.join(","))),
+        comment: format!("count once {}", abbreviated(&names.join(","))),
         statement: format!("iifname {{ \"{}\" }} accept", names.join("\", \"")),
     })
 }
@@ -317,7 +317,7 @@ fn limit_unknown_sources(meter: Meter, sip_ports: &str) -> Rule {
         [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
     let Rate { per_second, burst } = UNKNOWN_SOURCE_RATE;
     Rule {
-        comment: format!("limit {name} {per_second}+{burst} to {}", named(sip_ports)),
+        comment: format!("limit {name} {per_second}+{burst} to {}", abbreviated(sip_ports)),
         statement: format!(
             "{protocol} daddr @{flooded} udp dport {{ {sip_ports} }} {protocol} saddr != @{home} update @{name} {{ {protocol} daddr limit rate over {per_second}/second burst {burst} packets }} counter name \"{name}\" drop"
         ),
@@ -334,14 +334,14 @@ pub(super) const fn protocol(family: Family) -> &'static str {
 
 /// Formats the ports for a rule's comment. A long list is truncated, and followed by a hash of the
 /// full list.
-fn named(ports: &str) -> String {
-    if ports.len() <= NAMED_PORTS {
+fn abbreviated(ports: &str) -> String {
+    if ports.len() <= MAX_PORTS_TEXT_BYTES {
         return ports.to_owned();
     }
     let hash = data_encoding::HEXLOWER.encode(Sha256::digest(ports).split_at(8).0);
     format!(
         "{}... {hash}",
-        ports.get(..NAMED_PORTS / 2).unwrap_or_default()
+        ports.get(..MAX_PORTS_TEXT_BYTES / 2).unwrap_or_default()
     )
 }
 
@@ -369,7 +369,7 @@ pub(super) const fn set_flags(set: SetId) -> u32 {
 }
 
 /// Whether a set has a drop rule, and so a counter.
-pub(super) const fn counts(set: SetId) -> bool {
+pub(super) const fn has_counter(set: SetId) -> bool {
     match set.list {
         List::Probe | List::AllowedNets | List::Home | List::Flooded | List::OfCountry(_) => false,
         List::Denied | List::DeniedNets | List::PortBlocks | List::Feeds | List::FeedNets => true,
@@ -386,7 +386,7 @@ pub(super) const fn counts(set: SetId) -> bool {
 pub(super) fn counters() -> impl Iterator<Item = &'static str> {
     let sets = SetId::ALL
         .into_iter()
-        .filter(|set| counts(*set))
+        .filter(|set| has_counter(*set))
         .map(SetId::name);
     sets.chain(Meter::ALL.into_iter().map(Meter::name))
         .chain(customer_script::COUNTERS)
@@ -558,7 +558,7 @@ impl Script {
         self.line(format_args!(
             "add set {family} {table} {name} {{ type {kind}{to}{flags}{size} }}"
         ));
-        if counts(set) {
+        if has_counter(set) {
             self.line(format_args!("add counter {family} {table} {name}"));
         }
     }

@@ -112,12 +112,12 @@ pub(super) fn settle(
     let mut outcomes = Vec::with_capacity(edits.len());
     let are_ranges = edits.iter().all(|edit| edit.set.holds() == Holds::Ranges);
     for chunk in edits.chunks(if are_ranges { MAX_RANGES } else { MAX_EDITS }) {
-        settle_some(netlink, table_ref, chunk, &mut outcomes)?;
+        settle_chunk(netlink, table_ref, chunk, &mut outcomes)?;
     }
     Ok(outcomes)
 }
 
-fn settle_some(
+fn settle_chunk(
     netlink: &mut Netlink,
     table_ref: TableRef<'_>,
     edits: &[Edit],
@@ -147,8 +147,8 @@ fn settle_some(
                 if left.is_empty() {
                     return Err(TransactionError::Unsettled);
                 }
-                settle_some(netlink, table_ref, left, outcomes)?;
-                return settle_some(netlink, table_ref, right, outcomes);
+                settle_chunk(netlink, table_ref, left, outcomes)?;
+                return settle_chunk(netlink, table_ref, right, outcomes);
             }
         }
     }

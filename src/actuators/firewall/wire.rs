@@ -222,14 +222,14 @@ impl Encoder {
     /// Opens a transaction.
     pub(super) fn begin_batch(&mut self, sequence: u32) {
         let message_start = self.writer.begin(BATCH_BEGIN, NLM_F_REQUEST, sequence);
-        self.generic(0, SUBSYSTEM);
+        self.write_generic_header(0, SUBSYSTEM);
         self.writer.end_message(message_start);
     }
 
     /// Commits a transaction.
     pub(super) fn end_batch(&mut self, sequence: u32) {
         let message_start = self.writer.begin(BATCH_END, NLM_F_REQUEST, sequence);
-        self.generic(0, SUBSYSTEM);
+        self.write_generic_header(0, SUBSYSTEM);
         self.writer.end_message(message_start);
     }
 
@@ -246,7 +246,7 @@ impl Encoder {
         let message_start =
             self.writer
                 .begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
-        self.generic(table_ref.family.number(), 0);
+        self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
@@ -280,7 +280,7 @@ impl Encoder {
             NLM_F_REQUEST | flags | flag(answer),
             sequence,
         );
-        self.generic(table_ref.family.number(), 0);
+        self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, change.set.name());
         if change.step == Step::Flush {
@@ -314,7 +314,7 @@ impl Encoder {
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
         );
-        self.generic(table_ref.family.number(), 0);
+        self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.end_message(message_start);
     }
@@ -324,7 +324,7 @@ impl Encoder {
         let message_start =
             self.writer
                 .begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
-        self.generic(table_ref.family.number(), 0);
+        self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.end_message(message_start);
     }
@@ -336,7 +336,7 @@ impl Encoder {
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
         );
-        self.generic(0, 0);
+        self.write_generic_header(0, 0);
         self.writer.end_message(message_start);
     }
 
@@ -346,7 +346,7 @@ impl Encoder {
         let message_start = self
             .writer
             .begin(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
-        self.generic(table_ref.family.number(), 0);
+        self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         if verb == Verb::GetObject {
             self.writer
@@ -362,7 +362,7 @@ impl Encoder {
             NLM_F_REQUEST | NLM_F_DUMP,
             sequence,
         );
-        self.generic(table_ref.family.number(), 0);
+        self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set);
         self.writer.end_message(message_start);
@@ -381,7 +381,7 @@ impl Encoder {
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
         );
-        self.generic(table_ref.family.number(), 0);
+        self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
@@ -395,7 +395,7 @@ impl Encoder {
         let message_start = self
             .writer
             .begin(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
-        self.generic(0, 0);
+        self.write_generic_header(0, 0);
         self.writer.end_message(message_start);
     }
 
@@ -404,7 +404,7 @@ impl Encoder {
         let message_start = self
             .writer
             .begin(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
-        self.generic(
+        self.write_generic_header(
             if flow.source.is_ipv4() {
                 AF_INET
             } else {
@@ -459,7 +459,7 @@ impl Encoder {
     }
 
     /// Writes the `nfgenmsg` header of a message.
-    fn generic(&mut self, family: u8, resource: u16) {
+    fn write_generic_header(&mut self, family: u8, resource: u16) {
         self.writer.extend(&[family, 0]);
         self.writer.extend(&resource.to_be_bytes());
     }

@@ -262,7 +262,7 @@ impl Program {
 
     /// Updates the holds within networks whose allowlisting has changed: allowed addresses are
     /// released, and formerly allowed ones are held again.
-    fn hold_again(&mut self, changed: &[IpNet]) -> Result<(), Failure> {
+    fn refresh_holds_in(&mut self, changed: &[IpNet]) -> Result<(), Failure> {
         for network in changed {
             let inside = self.held.range(network.network()..=network.broadcast());
             let inside: Vec<(IpAddr, Entry)> =
@@ -298,7 +298,7 @@ impl Program {
         self.networks_without_room.insert(list, without_room);
         match list {
             Networks::Denied => Ok(()),
-            Networks::Allowed if without_room == 0 => self.hold_again(&changed),
+            Networks::Allowed if without_room == 0 => self.refresh_holds_in(&changed),
             Networks::Allowed => {
                 let cause = format!("{without_room} find no room");
                 Err(Failure {

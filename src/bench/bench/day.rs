@@ -127,7 +127,7 @@ pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
 }
 
 /// Generates bytes that compress no better than random ones.
-fn draw(count: &mut u64) -> [u8; 16] {
+fn pseudo_random_bytes(count: &mut u64) -> [u8; 16] {
     *count += 1;
     Sha256::digest(count.to_be_bytes())
         .first_chunk()
@@ -194,7 +194,7 @@ impl Cluster {
         };
         let envelope = command.envelope(events, &self.model, self.now, &mut || {
             if self.has_expiry {
-                Salt::new(draw(&mut self.draws))
+                Salt::new(pseudo_random_bytes(&mut self.draws))
             } else {
                 Salt::default()
             }
@@ -209,12 +209,12 @@ impl Cluster {
 
     /// Any number below sixteen million.
     fn number(&mut self) -> u32 {
-        let [first, second, third, ..] = draw(&mut self.draws);
+        let [first, second, third, ..] = pseudo_random_bytes(&mut self.draws);
         u32::from_be_bytes([0, first, second, third])
     }
 
     fn ask(&mut self, command: ComputeCommand) -> anyhow::Result<bool> {
-        let id = CommandId::new(draw(&mut self.draws));
+        let id = CommandId::new(pseudo_random_bytes(&mut self.draws));
         self.submit(FIRST, id, CommandBody::compute(command))
     }
 
@@ -291,7 +291,7 @@ impl Cluster {
         }))?;
         let customer = |number| format!("customer{number}");
         for customer in (0..customers).map(customer) {
-            let id = CommandId::new(draw(&mut self.draws));
+            let id = CommandId::new(pseudo_random_bytes(&mut self.draws));
             self.submit(
                 FIRST,
                 id,
@@ -346,7 +346,7 @@ impl Cluster {
         }
         let source = |first: u8| IpAddr::V4(Ipv4Addr::from(u32::from(first) << 24 | round));
         self.submit(FIRST, HOUSEKEEPING, CommandBody::ExpireBlocks)?;
-        let id = CommandId::new(draw(&mut self.draws));
+        let id = CommandId::new(pseudo_random_bytes(&mut self.draws));
         self.submit(
             FIRST,
             id,
@@ -354,7 +354,7 @@ impl Cluster {
         )?;
         if round.is_multiple_of(ROUNDS_AN_HOUR) {
             let by = Actor::Administrator(Text::new(b"ana"));
-            let id = CommandId::new(draw(&mut self.draws));
+            let id = CommandId::new(pseudo_random_bytes(&mut self.draws));
             let block = CommandBody::BlockAddress {
                 source: source(23),
                 seconds: Some(3_600),

@@ -32,11 +32,11 @@ const ATTACKERS: u32 = 300;
 /// Forged requests between an attacker's guesses: four seconds.
 const PAUSE: u64 = RATE * 4;
 /// One of this many forged registrations is challenged: 5,000 per second.
-const CHALLENGED: u64 = 40;
+const CHALLENGE_ONE_IN: u64 = 40;
 /// The first forged address, 11.0.0.0. Twelve million addresses from there stay below 12.0.0.0.
-const FORGED: u32 = 0x0b00_0000;
+const FIRST_FORGED_ADDRESS: u32 = 0x0b00_0000;
 /// The first attacker, 203.0.114.0, in a range with space for three hundred.
-const REAL: u32 = 0xcb00_7200;
+const FIRST_ATTACKER_ADDRESS: u32 = 0xcb00_7200;
 
 /// What a request and its answer have in common.
 #[derive(Clone, Copy)]
@@ -118,7 +118,7 @@ struct Flood {
 impl Flood {
     /// One request from a source that is used only once.
     fn forged(&mut self, number: u32, outcome: &mut Outcome) -> anyhow::Result<()> {
-        let source = Ipv4Addr::from_bits(FORGED.wrapping_add(number));
+        let source = Ipv4Addr::from_bits(FIRST_FORGED_ADDRESS.wrapping_add(number));
         let at = u64::from(number);
         let method = match number % 4 {
             0 | 1 => "REGISTER",
@@ -140,7 +140,7 @@ impl Flood {
             nonce,
         )?;
         self.send((source, SIP), (PBX, SIP), at, outcome);
-        if method == "REGISTER" && at % CHALLENGED < 2 {
+        if method == "REGISTER" && at % CHALLENGE_ONE_IN < 2 {
             self.rejection(
                 source,
                 Transaction {
@@ -163,7 +163,7 @@ impl Flood {
         at: u64,
         outcome: &mut Outcome,
     ) -> anyhow::Result<()> {
-        let source = Ipv4Addr::from_bits(REAL + attacker);
+        let source = Ipv4Addr::from_bits(FIRST_ATTACKER_ADDRESS + attacker);
         let nonce = |round: u64| (u64::from(attacker) << 32) + round;
         // A nonce that repeats the branch would prove nothing.
         let transaction = Transaction {
@@ -258,7 +258,7 @@ impl Outcome {
                 continue;
             };
             let source = verdict.observed.source;
-            let is_real = matches!(source, IpAddr::V4(source) if (REAL..REAL + ATTACKERS).contains(&source.to_bits()));
+            let is_real = matches!(source, IpAddr::V4(source) if (FIRST_ATTACKER_ADDRESS..FIRST_ATTACKER_ADDRESS + ATTACKERS).contains(&source.to_bits()));
             match (is_real, verdict.observed.sanction) {
                 (true, Sanction::Block) => self.found.insert(source),
                 (false, Sanction::Block) => self.forged_blocked.insert(source),
@@ -325,7 +325,7 @@ mod tests {
         assert_eq!(flood.engine.statistics().sip_messages, outcome.messages);
         assert_eq!(
             outcome.found,
-            BTreeSet::from([IpAddr::V4(Ipv4Addr::from_bits(REAL + 7))])
+            BTreeSet::from([IpAddr::V4(Ipv4Addr::from_bits(FIRST_ATTACKER_ADDRESS + 7))])
         );
         assert!(outcome.forged_blocked.is_empty());
     }

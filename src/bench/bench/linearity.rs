@@ -27,9 +27,9 @@ const ROUNDS: usize = 9;
 /// Bytes per measurement, which takes some milliseconds.
 const BYTES: usize = 2_000_000;
 /// The first of the sources, in the range for benchmarks (RFC 2544).
-const FIRST_SOURCE: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
+const FIRST_SOURCE_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
 /// Where a frame has its source address.
-const SOURCE: Range<usize> = 26..30;
+const SOURCE_ADDRESS_BYTES: Range<usize> = 26..30;
 
 /// Measures and prints. Fails if an input costs more than [`MOST`].
 pub(super) fn run() -> anyhow::Result<()> {
@@ -64,7 +64,7 @@ fn measure(
     let mut frames = LENGTHS.map(|length| {
         let mut frame = Vec::new();
         udp(
-            (FIRST_SOURCE, 5060),
+            (FIRST_SOURCE_ADDRESS, 5060),
             (PBX, 5060),
             &message(length),
             &mut frame,
@@ -117,8 +117,8 @@ fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
     let iterations = u32::try_from(BYTES / bytes.len().max(1))?.max(1);
     let started = processor_time()?;
     for iteration in 0..iterations {
-        let source = bytes.get_mut(SOURCE).context("the frame has no source")?;
-        source.copy_from_slice(&(FIRST_SOURCE.to_bits() + iteration).to_be_bytes());
+        let source = bytes.get_mut(SOURCE_ADDRESS_BYTES).context("the frame has no source")?;
+        source.copy_from_slice(&(FIRST_SOURCE_ADDRESS.to_bits() + iteration).to_be_bytes());
         let number = u64::from(iteration);
         let frame = Frame {
             at: Timestamp::from_nanos(number),

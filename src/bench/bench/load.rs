@@ -26,7 +26,7 @@ use super::measurement::{self, Times, micros, rounded};
 const EVENT: usize = 256;
 /// Connections per loopback address. The host accepts 64 from each address, so further connections
 /// use the next address.
-const CLIENTS_OF_ADDRESS: u16 = 60;
+const CLIENTS_PER_ADDRESS: u16 = 60;
 /// Addresses that each connection blocks in turn.
 const ADDRESSES: u16 = 256;
 /// Length of a block: longer than any measurement.
@@ -47,7 +47,7 @@ pub(super) struct Load {
 
 /// The result of one connection.
 #[derive(Debug, Default)]
-struct Seen {
+struct ConnectionResult {
     times: Times,
     refused: u64,
 }
@@ -72,9 +72,9 @@ async fn measure(client: Client, load: Load) -> Result<(), Failure> {
             write_on(&client, number, started, load).await
         }));
     }
-    let mut total = Seen::default();
+    let mut total = ConnectionResult::default();
     for connection in connections {
-        let Seen { times, refused } =
+        let ConnectionResult { times, refused } =
             connection.await.context("wait for a connection's task")??;
         total.times.extend(times);
         total.refused += refused;
@@ -112,8 +112,8 @@ struct LoadMeasurement<'a> {
     max_us: f64,
 }
 
-fn print(role: &str, load: Load, total: Seen) {
-    let Seen { mut times, refused } = total;
+fn print(role: &str, load: Load, total: ConnectionResult) {
+    let ConnectionResult { mut times, refused } = total;
     let requests = times.count();
     let per_second = u32::try_from(requests).map_or(0.0, f64::from) / load.span.as_secs_f64();
     measurement::print(
@@ -139,7 +139,7 @@ async fn write_on(
     number: u16,
     started: Instant,
     load: Load,
-) -> anyhow::Result<Seen> {
+) -> anyhow::Result<ConnectionResult> {
     let ended = started + load.span;
     let note = note();
     let mut connection = Connection {
@@ -153,7 +153,7 @@ async fn write_on(
     let requests: Vec<String> = (0..ADDRESSES / load.events)
         .map(text)
         .collect::<Result<_, _>>()?;
-    let mut result = Seen::default();
+    let mut result = ConnectionResult::default();
     for request in requests.iter().cycle() {
         let before = Instant::now();
         let status = connection.ask(request).await?;
@@ -206,7 +206,7 @@ fn request(
 
 /// The source address of a connection. On loopback, connections are spread over several addresses.
 fn source(client: &Client, number: u16) -> Option<IpAddr> {
-    let last = u8::try_from(number / CLIENTS_OF_ADDRESS)
+    let last = u8::try_from(number / CLIENTS_PER_ADDRESS)
         .unwrap_or(u8::MAX)
         .saturating_add(1);
     let from = IpAddr::V4(Ipv4Addr::new(127, 1, 0, last));

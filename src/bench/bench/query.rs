@@ -26,9 +26,9 @@ use super::rows::Rows;
 const END: Timestamp = Timestamp::from_seconds(1_700_000_000);
 const SEED: u64 = 1;
 /// How often each query runs: enough for a 99th percentile with one disturbed run.
-const ASKED: usize = 200;
+const RUNS_PER_QUERY: usize = 200;
 /// A slow query runs less often, so that it takes about this long in total.
-const ASKED_FOR: Duration = Duration::from_secs(10);
+const MAX_TIME_PER_QUERY: Duration = Duration::from_secs(10);
 /// Attacks per page.
 const PER_PAGE: usize = 15;
 
@@ -68,7 +68,7 @@ pub(super) fn run(rows: u64) -> anyhow::Result<()> {
             bytes_an_attack: rounded(ratio(log.bytes(), log.len()), 1),
         },
     );
-    questions(&views);
+    measure_queries(&views);
     Ok(())
 }
 
@@ -78,7 +78,7 @@ fn ratio(part: usize, whole: usize) -> f64 {
 }
 
 /// Measures the queries of the console and its users.
-fn questions(views: &ReadModels) {
+fn measure_queries(views: &ReadModels) {
     let log = &views.attacks;
     let all = || AttackFilter::kept_at(END);
     let days = |days: u64| all().within(Some(END.before(Duration::from_secs(days * 86_400))), None);
@@ -212,7 +212,7 @@ fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
     let mut times = Times::default();
     let mut answer = 0;
     let began = Instant::now();
-    while times.count() < ASKED && began.elapsed() < ASKED_FOR {
+    while times.count() < RUNS_PER_QUERY && began.elapsed() < MAX_TIME_PER_QUERY {
         let started = Instant::now();
         answer = black_box(question(&log.clone()));
         times.push(started.elapsed());

@@ -24,8 +24,8 @@ use serde::Serialize;
 use super::rows::Rows;
 
 /// The host's ports on loopback: for peers, and for the console.
-const PEERS: u16 = 7_090;
-const CONSOLE: u16 = 7_091;
+const PEER_PORT: u16 = 7_090;
+const CONSOLE_PORT: u16 = 7_091;
 /// Bytes per batch: enough that syncs take little of the time, and half of what the log allows.
 const BATCH_BYTES: usize = 4 << 20;
 const TERM: Term = Term::new(1);
@@ -70,8 +70,8 @@ pub(super) fn write_host(
     let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let host = NewHost {
         name: "seeded".to_owned(),
-        address: address(PEERS),
-        console: address(CONSOLE),
+        address: address(PEER_PORT),
+        console: address(CONSOLE_PORT),
         plain_console: true,
         devices: Vec::new(),
         playback: None,

@@ -68,7 +68,7 @@ fn by_name<S: Serializer>(tables: &[(&str, Fill)], out: S) -> Result<S::Ok, S::E
 pub(super) fn run() -> anyhow::Result<()> {
     let memory_before = memory("VmRSS:")?;
     let mut crowd = Crowd::new();
-    crowd.come(1);
+    crowd.send_all_traffic(1);
     let memory = memory("VmHWM:")?.saturating_sub(memory_before);
     measurement::print_of(
         "sensors",
@@ -129,7 +129,7 @@ impl Crowd {
 
     /// Sends the traffic of a share of all sources, which do everything that the sensor remembers.
     /// What the sensor remembers only for seconds is sent last.
-    fn come(&mut self, divisor: u32) {
+    fn send_all_traffic(&mut self, divisor: u32) {
         let source_count = |capacity: u32| (capacity + SURPLUS) / divisor;
         for number in 0..source_count(8_192) {
             self.guess_blindly(number);
@@ -274,7 +274,7 @@ impl Crowd {
             &mut self.frame,
         );
         self.frame.splice(6..12, GUEST);
-        self.show();
+        self.feed_frame();
     }
 
     /// The phones of an office come with old nonces, and the detection waits for their success.
@@ -419,7 +419,7 @@ impl Crowd {
         if let Some(flags) = self.frame.get_mut(ETHERNET + 6) {
             *flags = 0x20;
         }
-        self.show();
+        self.feed_frame();
     }
 
     /// Sends credentials that get no answer.
@@ -487,7 +487,7 @@ impl Crowd {
     fn datagram(&mut self, source: End, target: End, payload: &[u8]) {
         self.frame.clear();
         udp(source, target, payload, &mut self.frame);
-        self.show();
+        self.feed_frame();
     }
 
     /// A segment between a client's port 40000 and the victim's port: sequence,
@@ -529,10 +529,10 @@ impl Crowd {
                 *offset = byte;
             }
         }
-        self.show();
+        self.feed_frame();
     }
 
-    fn show(&mut self) {
+    fn feed_frame(&mut self) {
         self.frames += 1;
         self.now = self.now.after(self.pace);
         let frame = Frame {
@@ -591,7 +591,7 @@ mod tests {
     #[test]
     fn a_hundredth_of_the_crowd_is_remembered_in_every_table() {
         let mut crowd = Crowd::new();
-        crowd.come(100);
+        crowd.send_all_traffic(100);
         let empty: Vec<_> = crowd
             .engine
             .tables()

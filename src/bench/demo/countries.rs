@@ -32,7 +32,7 @@ const WELL_KNOWN: [(&str, &str); 5] = [
 ];
 
 /// Writes the database, and names it in the hosts' configurations.
-pub(super) fn give(hosts: &[Provisioned], folder: &Path) -> anyhow::Result<()> {
+pub(super) fn install_database(hosts: &[Provisioned], folder: &Path) -> anyhow::Result<()> {
     let made_up = SENDERS
         .iter()
         .flat_map(|prefix| MADE_UP.map(|(last, code)| (format!("{prefix}.{last}/32"), code)));

@@ -106,7 +106,7 @@ impl<'a> Hosts<'a> {
     /// first.
     pub(super) fn wait_for_leader(&mut self, stop: &Stop) -> anyhow::Result<bool> {
         let started = Instant::now();
-        while !self.is_whole() {
+        while !self.has_leader_and_all_hosts() {
             self.check_alive()?;
             if stop.wait(POLL_EVERY) {
                 return Ok(false);
@@ -122,7 +122,7 @@ impl<'a> Hosts<'a> {
         Ok(true)
     }
 
-    fn is_whole(&self) -> bool {
+    fn has_leader_and_all_hosts(&self) -> bool {
         let Some(cluster) = self.cluster(0) else {
             return false;
         };
@@ -349,7 +349,7 @@ impl<'a> Hosts<'a> {
         {
             loop {
                 match host.process.try_wait().context("wait for a host")? {
-                    Some(status) if status.success() || was_ended(status) => break,
+                    Some(status) if status.success() || was_killed_by_sigterm(status) => break,
                     Some(status) => {
                         failed.push(format!("host{}: {status}", number + 1));
                         break;
@@ -382,7 +382,7 @@ impl Drop for Hosts<'_> {
 
 /// Whether the demo's signal ended the host. A host that gets the signal before it has installed
 /// its handler is killed by it.
-fn was_ended(status: ExitStatus) -> bool {
+fn was_killed_by_sigterm(status: ExitStatus) -> bool {
     status.signal() == Some(rustix::process::Signal::TERM.as_raw())
 }
 

@@ -32,7 +32,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// user agent, an enumerator, a scanner.
 const ATTACKERS: [u8; 4] = [66, 67, 68, 69];
 /// Pause between the starts of the attackers, so that a viewer can follow.
-const BETWEEN: Duration = Duration::from_secs(4);
+const ATTACKER_START_GAP: Duration = Duration::from_secs(4);
 /// A blocked attacker returns after this time.
 const RETURN_AFTER: Duration = Duration::from_secs(15);
 
@@ -160,7 +160,7 @@ fn start_attacker(
     let source = topology.source(number);
     let stop = stop.clone();
     topology.spawn(DemoNamespace::Attacker, move || {
-        let mut pause = BETWEEN * order;
+        let mut pause = ATTACKER_START_GAP * order;
         while !stop.wait(pause) {
             for target in &targets {
                 report(attack(number, source, *target, &targets, &stop));

@@ -205,7 +205,7 @@ impl Ledger {
             {
                 call.has_troubled_neighbours |= usize::from(is_troubled(call)) < troubled;
                 call.pressure = strains
-                    .map(|(before, after)| grown(call.pressure.unwrap_or_default(), before, after))
+                    .map(|(before, after)| add_pressure_since(call.pressure.unwrap_or_default(), before, after))
                     .or(call.pressure);
             }
         }
@@ -277,7 +277,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_comple
     }
 }
 
-fn grown(
+fn add_pressure_since(
     sum: ResourcePressure,
     before: ResourcePressure,
     after: ResourcePressure,

@@ -19,7 +19,7 @@ const FACTOR: u32 = 3;
 const UNKNOWN_PEAK: u32 = 10;
 const LEARNING: Duration = Duration::from_secs(8 * 86_400);
 /// A destination is usual once two calls to it were this far apart.
-const APART: Duration = Duration::from_secs(16 * 3_600);
+const USUAL_MIN_GAP: Duration = Duration::from_secs(16 * 3_600);
 /// The interval at which the baseline is renewed. Each time, the peak may fall by a quarter.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(400 * 86_400);
@@ -109,7 +109,7 @@ impl BaselineLearner {
             .any(|count| CALLS_A_MINUTE + self.known.peak.at_once / 4 <= *count);
         let limits = LIMITS
             .into_iter()
-            .zip(of_log(self.known.peak))
+            .zip(load_from_log(self.known.peak))
             .map(|(base, peak)| base + peak / 4);
         let loads = load(calls.iter(), now).into_iter().zip(limits).zip(SPANS);
         let exceeded = loads
@@ -133,7 +133,7 @@ impl BaselineLearner {
         };
         let limits = LIMITS
             .into_iter()
-            .zip(of_log(self.known.peak))
+            .zip(load_from_log(self.known.peak))
             .map(limit_of_all);
         let exceeds_total_limit = total_load
             .into_iter()
@@ -160,7 +160,7 @@ impl BaselineLearner {
     }
 
     /// Forgets what was learned from calls that may be fraudulent.
-    pub(super) fn distrust(&mut self, now: Timestamp) {
+    pub(super) fn forget_suspect_calls(&mut self, now: Timestamp) {
         self.called.retain(|_, (first, _)| now.since(*first) >= DAY);
         // Otherwise one earlier call and a fraudulent one would make a destination usual.
         for (first, last) in self.called.values_mut() {
@@ -183,10 +183,10 @@ impl BaselineLearner {
             return;
         }
         self.compared_at = now;
-        let old_peak = of_log(self.known.peak);
+        let old_peak = load_from_log(self.known.peak);
         let is_due = now.since(self.known.at) >= RENEWAL;
         let is_usual = |toll: &Toll, (first, last): &(Timestamp, Timestamp)| {
-            !self.is_new(*toll) || last.since(*first) >= APART
+            !self.is_new(*toll) || last.since(*first) >= USUAL_MIN_GAP
         };
         let confirmed = self
             .called
@@ -245,7 +245,7 @@ impl BaselineLearner {
     }
 }
 
-const fn of_log(
+const fn load_from_log(
     TollLoad {
         calls,
         minutes,

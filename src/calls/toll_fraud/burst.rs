@@ -58,7 +58,7 @@ pub(super) fn wider_stop(
             .as_ref()
             .filter(|lead| !stop.leads.contains(lead));
         let extended_leads = Vec::from_iter(stop.leads.iter().chain(lead).cloned());
-        if TrunkPrefixes::are_sound(&extended_leads) {
+        if TrunkPrefixes::are_valid(&extended_leads) {
             stop.leads = extended_leads;
         }
     }

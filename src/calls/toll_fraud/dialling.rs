@@ -20,7 +20,7 @@ const MAX_CARRIERS: usize = 64;
 /// The maximum number of unreadable numbers that are counted.
 const MAX_UNREADABLE: usize = 1_024;
 /// This many unreadable numbers within an hour are a burst.
-const BURST: usize = 10;
+const BURST_SIZE: usize = 10;
 
 /// The inputs from which the dial plan is built.
 #[derive(Default, PartialEq)]
@@ -166,7 +166,7 @@ impl Reader {
         };
         let is_known =
             written.prefix.is_empty() || self.format().prefixes.contains(&written.prefix);
-        if !is_known && !self.is_guess_confirmed(&written.prefix, dialled) {
+        if !is_known && !self.count_prefix_guess(&written.prefix, dialled) {
             return;
         }
         if self.carriers.len() < MAX_CARRIERS {
@@ -181,7 +181,7 @@ impl Reader {
         }
     }
 
-    fn is_guess_confirmed(&mut self, prefix: &str, dialled: &str) -> bool {
+    fn count_prefix_guess(&mut self, prefix: &str, dialled: &str) -> bool {
         if self.guesses.len() >= MAX_GUESSES {
             self.guesses.clear();
         }
@@ -255,7 +255,7 @@ impl Reader {
         let mut spans = self
             .unreadable
             .iter()
-            .zip(self.unreadable.iter().skip(BURST - 1));
+            .zip(self.unreadable.iter().skip(BURST_SIZE - 1));
         spans.any(|((first, _), (last, _))| last.since(*first) < HOUR)
     }
 

@@ -24,7 +24,7 @@ pub(super) struct Ending {
 
 impl Ending {
     /// Orders the next attempt to end the call, if it is due.
-    pub(super) fn go_on(&mut self, orders: &mut TollOrders, now: Timestamp) {
+    pub(super) fn try_if_due(&mut self, orders: &mut TollOrders, now: Timestamp) {
         if now < self.due || orders.for_carriers.len().max(orders.for_hook.len()) >= TollOrders::MAX
         {
             return;

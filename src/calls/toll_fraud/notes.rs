@@ -12,7 +12,7 @@ use super::{Origin, TollCall, TollFraudDetector, TollPolicy};
 
 /// The first and the longest pause between two notes about one fraud.
 const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
-const GOING_ON: &str = "some are in progress";
+const IN_PROGRESS_TEXT: &str = "some are in progress";
 
 /// A fraud that has been reported to the log.
 pub(super) struct ReportedFraud {
@@ -22,7 +22,7 @@ pub(super) struct ReportedFraud {
     pub(super) at: Timestamp,
     pause: Duration,
     /// The number of calls in the last note, and its text about those in progress.
-    said: (usize, &'static str),
+    last_note: (usize, &'static str),
 }
 
 impl TollFraudDetector {
@@ -31,7 +31,7 @@ impl TollFraudDetector {
         let is_stuck = self
             .calls
             .values()
-            .any(|call| self.is_to_end(call, policy) && call.cannot_be_ended());
+            .any(|call| self.should_end(call, policy) && call.cannot_be_ended());
         if self.reported.is_none() {
             let excess = self.excess.or(is_stuck.then_some(Excess::InAll))?;
             let since = now.before(if excess == Excess::InAll { HOUR } else { DAY });
@@ -40,36 +40,36 @@ impl TollFraudDetector {
                 since,
                 at: Timestamp::ZERO,
                 pause: Duration::ZERO,
-                said: (0, ""),
+                last_note: (0, ""),
             });
         }
         let reported = self.reported.as_ref()?;
         let is_part_of_fraud = |call: &&TollCall| {
             let is_recent = reported.since <= call.charge.began || call.charge.ended.is_none();
             let is_new = self.baseline.is_new(call.charge.toll);
-            self.is_to_end(call, policy)
+            self.should_end(call, policy)
                 || (is_recent && (reported.excess == Excess::InAll || is_new))
         };
         let calls = Vec::from_iter(self.calls.values().filter(is_part_of_fraud));
         let is_any_open = calls.iter().any(|call| call.charge.ended.is_none());
         let state = if is_stuck {
             "some are in progress, and could not be ended"
-        } else if calls.iter().any(|call| self.is_to_end(call, policy)) {
+        } else if calls.iter().any(|call| self.should_end(call, policy)) {
             "those in progress are being ended"
         } else if is_any_open {
-            GOING_ON
+            IN_PROGRESS_TEXT
         } else if calls.iter().any(|call| call.ending.is_none()) {
             "the carrier makes them after a redirect or a transfer, so they cannot be seen or ended here"
         } else {
             "none is in progress"
         };
-        let is_news = reported.said.1 != state || reported.said.0 < calls.len();
+        let is_news = reported.last_note.1 != state || reported.last_note.0 < calls.len();
         let is_reminder_due =
             self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
         let is_due = reported.pause <= now.since(reported.at) && (is_news || is_reminder_due);
         // The effect of a new stop is reported quickly again.
         let is_stop_new =
-            policy.closed().has_any() && reported.said.1 == GOING_ON && state != GOING_ON;
+            policy.closed().has_any() && reported.last_note.1 == IN_PROGRESS_TEXT && state != IN_PROGRESS_TEXT;
         if !is_due && !is_stop_new {
             return None;
         }
@@ -82,7 +82,7 @@ impl TollFraudDetector {
         self.reported = Some(ReportedFraud {
             at: now,
             pause,
-            said: (calls.len(), state),
+            last_note: (calls.len(), state),
             ..*reported
         });
         note

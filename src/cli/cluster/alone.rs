@@ -17,7 +17,7 @@ use engines::Client;
 use log_format::event::ProblemCode;
 use serde::Serialize;
 
-use crate::host::USUAL_CONFIG;
+use crate::host::DEFAULT_CONFIG_PATH;
 use crate::{Failure, output};
 
 /// How long to wait for the loss of quorum to show. A host that has just died counts as answering
@@ -35,7 +35,7 @@ pub struct Arguments {
     #[arg(long)]
     yes: bool,
     /// Configuration file of a host that runs on this machine
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
     config: PathBuf,
 }
 

@@ -10,7 +10,7 @@ use api_types::cluster::{self, Cluster, HostRole, PostJoinToken, PostTransfer, P
 use api_types::compute::HostServers;
 use api_types::protection::EnforcementMode;
 use clap::{Args, Subcommand, ValueEnum};
-use config::installation::{Installation, USUAL_STATE};
+use config::installation::{Installation, DEFAULT_STATE_DIR};
 use config::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
 use consensus::rt::join::{self, Certified, HostKey, JoinToken};
 use consensus::rt::tls::authority_hash;
@@ -21,7 +21,7 @@ use node::wire::{JoinAnswer, JoinDetails};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
-use crate::host::USUAL_CONFIG;
+use crate::host::DEFAULT_CONFIG_PATH;
 use crate::print::{self, or_never, plain};
 use crate::setup::Invitation;
 use crate::table::Table;
@@ -111,7 +111,7 @@ pub struct Join {
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Configuration file to write without --data
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
     config: PathBuf,
     /// Port of this host's console
     #[arg(long, value_name = "PORT", default_value_t = 8443)]
@@ -184,7 +184,7 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
     match arguments.hosts {
         Some(hosts) => output::set(
             "join",
-            &output::aside(|| print_line(arguments, hosts))?.to_string(),
+            &output::without_recording_result(|| print_setup_command(arguments, hosts))?.to_string(),
         ),
         None => print::secret(format_args!("{}", new_token(arguments)?)),
     }
@@ -193,7 +193,7 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
 
 /// Prints the `palisade setup` command with which this many hosts can join.
 pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
-    print_line(
+    print_setup_command(
         &Issue {
             minutes: MAX_MINUTES,
             role: Role::VoterCapable,
@@ -204,7 +204,7 @@ pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
     )
 }
 
-fn print_line(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
+fn print_setup_command(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
     let Issue { minutes, host, .. } = arguments;
     let this_host = requests::get::<Cluster>(host, "/cluster")?
         .hosts
@@ -469,7 +469,7 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
         )
     };
     let Some(folder) = &arguments.data else {
-        let installation = Installation::new(&arguments.config, Path::new(USUAL_STATE))?;
+        let installation = Installation::new(&arguments.config, Path::new(DEFAULT_STATE_DIR))?;
         let staging = installation.prepare()?;
         join_into(&staging)?;
         return setup::install(&installation, &staging);
@@ -504,7 +504,7 @@ pub fn enrol(
         is_witness,
     };
     let key = HostKey::generate().map_err(anyhow::Error::from)?;
-    let (credentials, answer) = block_on(certified(&details, via, token, &key))?;
+    let (credentials, answer) = block_on(request_certificate(&details, via, token, &key))?;
     let JoinAnswer {
         cluster,
         host: id,
@@ -549,7 +549,7 @@ fn read_token(arguments: &Join) -> Result<JoinToken, Failure> {
 /// Connects from each of this host's addresses, since the leader accepts only addresses that it has
 /// seen. These requests carry no join details, so they add no host. The answer to the real request
 /// names the addresses that failed.
-async fn show_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAddr, key: &HostKey) {
+async fn prove_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAddr, key: &HostKey) {
     for source in details
         .own_addresses
         .iter()
@@ -560,14 +560,14 @@ async fn show_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAdd
     }
 }
 
-async fn certified(
+async fn request_certificate(
     details: &JoinDetails,
     mut via: SocketAddr,
     token: &JoinToken,
     key: &HostKey,
 ) -> Result<(Credentials, JoinAnswer), Failure> {
     for _ in 0..MAX_HOPS {
-        show_addresses(details, token, via, key).await;
+        prove_addresses(details, token, via, key).await;
         let answer = join::join(token, via, key, details.encode().into()).await;
         match answer.map_err(anyhow::Error::from)? {
             Certified::Elsewhere { address } => via = address,

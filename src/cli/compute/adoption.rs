@@ -97,7 +97,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
                 host: Some(pool.host.id.clone()),
                 ..form
             };
-            output::aside(|| {
+            output::without_recording_result(|| {
                 send::<HoldingAdopted>(
                     host,
                     "POST",
@@ -290,19 +290,19 @@ impl Adopt {
             short_id(&holding.id)
         );
         if self.new_name.is_none() {
-            form.name = Some(question("Its name", Some(&holding.name), |name| {
+            form.name = Some(prompt("Its name", Some(&holding.name), |name| {
                 Ok(name.to_owned())
             })?);
         }
         if self.memory.is_none() {
-            form.memory_bytes = Some(question(
+            form.memory_bytes = Some(prompt(
                 "Its memory",
                 Some(&format_bytes(holding.memory_bytes)),
                 parse_size,
             )?);
         }
         if is_new_server(holding) {
-            match question(&format!("Its network, or {NO_NETWORK}"), None, |name| {
+            match prompt(&format!("Its network, or {NO_NETWORK}"), None, |name| {
                 Ok(named(name)?)
             })? {
                 none if none == NO_NETWORK => form.isolated = true,
@@ -313,7 +313,7 @@ impl Adopt {
     }
 }
 
-fn question<T>(
+fn prompt<T>(
     text: &str,
     default_answer: Option<&str>,
     parse: impl Fn(&str) -> Result<T, String>,

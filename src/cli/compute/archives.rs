@@ -42,7 +42,7 @@ use serde::de::DeserializeOwned;
 
 use self::old_machine::OldMachine;
 use self::passes::FirstPass;
-use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, until_signal};
+use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, run_until_signal};
 use super::tasks::Wait;
 use super::{NameArguments, display, parse_size, query_string, resource_path};
 use crate::client::{ClientError, named};
@@ -242,7 +242,7 @@ impl ExportTarget {
         }
         let draft =
             TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
-        let bytes = until_signal(self.fetch(host, url, &draft.file))??;
+        let bytes = run_until_signal(self.fetch(host, url, &draft.file))??;
         draft.commit().map_err(|error| self.unwritable(&error))?;
         self.note(bytes);
         println!(

@@ -219,7 +219,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Check { backup, wait } => {
             if let Some(task) = &backup.check(*wait)? {
-                switch::print_test_boot_result(task);
+                switch::print_restore_test_result(task);
             }
         }
         Command::Export { backup, out } => {

@@ -243,13 +243,13 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
         ListFormat::Text if system.is_none() => print_table(&table_with_systems(), scope, options)?,
         ListFormat::Text => print_table(&CALL_TABLE, scope, options)?,
         ListFormat::Json | ListFormat::Jsonl => {
-            each_page(scope, options, |calls| calls.iter().for_each(output::item))?
+            for_each_page(scope, options, |calls| calls.iter().for_each(output::item))?
         }
         ListFormat::Csv => {
             // Print the heading together with the first page, so that a refused request prints
             // nothing.
             let mut text = CallRecord::CSV_HEADING.to_owned();
-            each_page(scope, options, |calls| {
+            for_each_page(scope, options, |calls| {
                 for call in calls.iter() {
                     call.push_csv(&mut text);
                 }
@@ -267,7 +267,7 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
 
 /// Passes the calls to a callback page by page, the newest first. Returns the other fields of the
 /// last page.
-fn each_page(
+fn for_each_page(
     scope: Scope<'_>,
     options: &ListOptions,
     mut on_page: impl FnMut(&[Received<CallRecord>]),
@@ -279,8 +279,8 @@ fn each_page(
         10_000
     };
     let mut remaining = options.limit.unwrap_or(default_limit) as usize;
-    let since = options.since.map(when::exact);
-    let until = options.until.map(when::exact);
+    let since = options.since.map(when::format_with_nanoseconds);
+    let until = options.until.map(when::format_with_nanoseconds);
     let mut before = None;
     loop {
         let query = query_string(&[
@@ -311,7 +311,7 @@ fn print_table<const N: usize>(
     options: &ListOptions,
 ) -> Result<CallList, Failure> {
     let mut printer = table.printer();
-    let last_page = each_page(scope, options, |calls| {
+    let last_page = for_each_page(scope, options, |calls| {
         calls.iter().for_each(|call| printer.add((table.row)(call)))
     })?;
     printer.finish();
@@ -483,7 +483,7 @@ fn toll_fraud_settings_of(
             mode: mode
                 .as_deref()
                 .map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
-            always_call: always_call.as_deref().map_or(before.always_call, members),
+            always_call: always_call.as_deref().map_or(before.always_call, split_list),
         })
     })
 }
@@ -513,7 +513,7 @@ fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 }
 
 /// The rows of `server show` about toll fraud.
-pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
+pub(super) fn toll_fraud_rows(server: &Server) -> Vec<(&'static str, String)> {
     let toll_fraud = &server.toll_fraud;
     let mut rows = Vec::new();
     let home = server
@@ -568,7 +568,7 @@ pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
 }
 
 /// The members of a list such as `FR,AT`.
-pub(super) fn members(list: &str) -> Vec<String> {
+pub(super) fn split_list(list: &str) -> Vec<String> {
     list.split([',', ' '])
         .filter(|member| !member.is_empty())
         .map(str::to_owned)

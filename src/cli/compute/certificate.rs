@@ -144,7 +144,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                     server: server.clone(),
                 },
             )?;
-            follow(order)?;
+            wait_for_order(order)?;
         }
         Command::List(List { format, host }) => {
             TABLE.print(&all_pages(host, "/certificates", "")?, *format)
@@ -155,7 +155,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 "POST",
                 &(resource_path("certificates", &order.of.name) + "/renew"),
             )?;
-            follow(order)?;
+            wait_for_order(order)?;
         }
         Command::Remove(Name { name, host }) => {
             submit_empty(host, "DELETE", &resource_path("certificates", name))?;
@@ -243,7 +243,7 @@ fn acme(
 }
 
 /// Waits until an ACME order has finished, and prints its outcome.
-fn follow(
+fn wait_for_order(
     Order {
         of: Name { name, host },
         no_wait,

@@ -125,7 +125,7 @@ pub(super) fn interrupted(error: ClientError, what: &str) -> Failure {
 }
 
 /// Runs a copy until it finishes, or until Ctrl-C or SIGTERM aborts it.
-pub(super) fn until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failure> {
+pub(super) fn run_until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failure> {
     block_on(async {
         let listen = |kind| signal(kind).context("listen for signals");
         let mut interrupt = listen(SignalKind::interrupt())?;
@@ -200,7 +200,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
     let uploaded: Option<Uploaded> = if source == STANDARD_STREAM {
         block_on(sending)
     } else {
-        until_signal(sending)?
+        run_until_signal(sending)?
     }?;
     let Uploaded {
         replaced,
@@ -272,7 +272,7 @@ fn pack(real_path: &Path, named_path: &Path, out: impl Write) -> io::Result<()> 
 fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Result<(), Failure> {
     let client = host.client()?;
     let fetch = |out: &mut (dyn Write + Send)| {
-        let answer = until_signal(client.fetch_file(url, out))?;
+        let answer = run_until_signal(client.fetch_file(url, out))?;
         checked(answer.map_err(|error| interrupted(error, INTERRUPTED))?).map(drop)
     };
     if destination == STANDARD_STREAM {

@@ -157,7 +157,7 @@ impl CustomerClient<'_> {
         let _: Written = match allow_for {
             Some(_) => {
                 let form = PostCustomerEntries {
-                    networks: texts(addresses),
+                    networks: to_strings(addresses),
                     seconds: allow_for,
                     note: String::new(),
                 };
@@ -165,13 +165,13 @@ impl CustomerClient<'_> {
             }
             None => {
                 let form = PostCustomerUnblock {
-                    addresses: texts(addresses),
+                    addresses: to_strings(addresses),
                 };
                 send(self.host, "POST", &self.path("blocks/remove"), &form)?
             }
         };
         for address in addresses.iter() {
-            self.say_what_applies(*address);
+            self.print_verdict(*address);
         }
         Ok(())
     }
@@ -206,7 +206,7 @@ impl CustomerClient<'_> {
         note: &str,
     ) -> Result<(), Failure> {
         let form = PostCustomerEntries {
-            networks: texts(networks),
+            networks: to_strings(networks),
             seconds,
             note: note.to_owned(),
         };
@@ -218,7 +218,7 @@ impl CustomerClient<'_> {
         )?;
         for network in networks {
             match network.prefix_len() == network.max_prefix_len() {
-                true => self.say_what_applies(network.addr()),
+                true => self.print_verdict(network.addr()),
                 false => println!(
                     "{} is on the {}list of {}",
                     network.trunc(),
@@ -233,7 +233,7 @@ impl CustomerClient<'_> {
     pub fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
         let path = self.path(&format!("lists/{}/remove", list.name()));
         let form = PostCustomerRemoval {
-            networks: texts(networks),
+            networks: to_strings(networks),
         };
         send::<Written>(self.host, "POST", &path, &form)?;
         for network in networks.iter() {
@@ -293,7 +293,7 @@ impl CustomerClient<'_> {
 
     /// Prints what now applies to the address, since the provider's lists may decide otherwise. A
     /// failure to read that is ignored.
-    fn say_what_applies(self, address: IpAddr) {
+    fn print_verdict(self, address: IpAddr) {
         let verdict = get::<CustomerAddress>(self.host, &self.path(&format!("ip/{address}")));
         let sentence = verdict.map_or_else(
             |_| format!("{address} is changed for {}.", self.name),
@@ -303,6 +303,6 @@ impl CustomerClient<'_> {
     }
 }
 
-fn texts(items: &[impl ToString]) -> Vec<String> {
+fn to_strings(items: &[impl ToString]) -> Vec<String> {
     items.iter().map(ToString::to_string).collect()
 }

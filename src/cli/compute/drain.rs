@@ -45,7 +45,7 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
         for dependent in &final_state.dependents {
             println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy));
         }
-        let count = servers(final_state.dependents.len());
+        let count = format_server_count(final_state.dependents.len());
         return Err(anyhow!(
             "{name} has no servers, but is not drained: phones need it to reach {count}; keep it on until \
              `palisade host drain {name}` no longer says so"
@@ -78,7 +78,7 @@ pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
     println!(
         "{} takes new servers, and has {}",
         plain(&final_state.name),
-        servers(final_state.here)
+        format_server_count(final_state.here)
     );
     Ok(())
 }
@@ -103,7 +103,7 @@ fn run(
     let initial_state: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
     let name = plain(&initial_state.name);
     if wait.no_wait {
-        let count = servers(
+        let count = format_server_count(
             initial_state
                 .drain
                 .iter()
@@ -208,7 +208,7 @@ fn follow(
             }
         }
         for (server, deadline) in
-            waiting(current).filter_map(|server| Some((server, current.deadline.as_ref()?)))
+            waiting_for_calls(current).filter_map(|server| Some((server, current.deadline.as_ref()?)))
         {
             notes.print_once(
                 &server.server,
@@ -225,7 +225,7 @@ fn follow(
             | MoveState::Other(_) => true,
         };
         if current.drain.iter().any(is_in_progress) {
-            return Some(progress(current).into());
+            return Some(format_progress(current).into());
         }
         let pending_hook = current
             .dependents
@@ -236,13 +236,13 @@ fn follow(
     })
 }
 
-fn waiting(host: &HostServers) -> impl Iterator<Item = &DrainedServer> {
+fn waiting_for_calls(host: &HostServers) -> impl Iterator<Item = &DrainedServer> {
     host.drain
         .iter()
         .filter(|server| server.state == MoveState::WaitingForCalls)
 }
 
-fn progress(host: &HostServers) -> String {
+fn format_progress(host: &HostServers) -> String {
     let done = host
         .drain
         .iter()
@@ -264,7 +264,7 @@ fn progress(host: &HostServers) -> String {
     };
     let line = format!("{done} of {} moved{phones}", host.drain.len());
     let calls = Vec::from_iter(
-        waiting(host).map(|server| format_calls(&plain(&server.name), server.calls)),
+        waiting_for_calls(host).map(|server| format_calls(&plain(&server.name), server.calls)),
     );
     match &host.deadline {
         Some(deadline) if !calls.is_empty() => {
@@ -274,6 +274,6 @@ fn progress(host: &HostServers) -> String {
     }
 }
 
-fn servers(count: usize) -> String {
+fn format_server_count(count: usize) -> String {
     counted(count as u64, "server", "servers")
 }

@@ -62,7 +62,7 @@ pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
     let terminal = (io::stdin().is_terminal() && io::stdout().is_terminal()).then(terminal_size);
     let exec = Exec { terminal, ..exec };
     block_on(async {
-        let socket = begin(&server.host, &server.name, &exec).await?;
+        let socket = start_session(&server.host, &server.name, &exec).await?;
         let _raw_mode = terminal
             .map(|_| RawMode::enter())
             .transpose()
@@ -79,7 +79,7 @@ pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
 pub(super) fn run_script(host: &Host, name: &str, script: &str) -> Result<(), Failure> {
     let command = ["/bin/sh", "-c", script].map(str::to_owned).to_vec();
     block_on(async {
-        let socket = begin(
+        let socket = start_session(
             host,
             name,
             &Exec {
@@ -95,7 +95,7 @@ pub(super) fn run_script(host: &Host, name: &str, script: &str) -> Result<(), Fa
     })
 }
 
-async fn begin(host: &Host, name: &str, exec: &Exec) -> Result<Socket, Failure> {
+async fn start_session(host: &Host, name: &str, exec: &Exec) -> Result<Socket, Failure> {
     let path = format!("{}/exec", resource_path("vps", name));
     let mut socket = match host.client()?.open_websocket(&path).await? {
         Ok(socket) => socket,
@@ -191,7 +191,7 @@ async fn print_output(mut from_host: SplitStream<Socket>) -> Result<(), Failure>
             continue;
         };
         if let Some((&Frame::FAILED, text)) = bytes.split_first() {
-            return Err(failure_of(&String::from_utf8_lossy(text)));
+            return Err(parse_failure(&String::from_utf8_lossy(text)));
         }
         let written = match Frame::from_message(&bytes) {
             Some(Frame::Data(part)) => io::stdout()
@@ -213,7 +213,7 @@ async fn print_output(mut from_host: SplitStream<Socket>) -> Result<(), Failure>
 }
 
 /// Parses the host's last message, which has an API error code and a sentence.
-fn failure_of(text: &str) -> Failure {
+fn parse_failure(text: &str) -> Failure {
     use ProblemCode::{
         Busy, GuestUnreachable, Internal, InvalidField, InvalidJson, InvalidParameter, NoLeader,
         OutcomeUnknown,

@@ -5,7 +5,7 @@ use api_types::compute::Health;
 use crate::print::counted;
 
 /// Joins the counts that are not 0, each with its singular or plural.
-pub(super) fn listed(counts: &[(u64, &str, &str)]) -> String {
+pub(super) fn join_counts(counts: &[(u64, &str, &str)]) -> String {
     let nonzero = counts.iter().filter(|(count, ..)| *count > 0);
     Vec::from_iter(nonzero.map(|(count, singular, plural)| counted(*count, singular, plural)))
         .join(", ")
@@ -13,7 +13,7 @@ pub(super) fn listed(counts: &[(u64, &str, &str)]) -> String {
 
 /// Lists the servers' problems, the worst first; if there are none, gives the state.
 pub(super) fn troubles(health: &Health) -> String {
-    let problems = listed(&[
+    let problems = join_counts(&[
         (health.down as u64, "down", "down"),
         (health.failing as u64, "failing", "failing"),
         (health.alerts as u64, "alert", "alerts"),
@@ -36,7 +36,7 @@ pub(super) fn phones_and_calls(health: &Health) -> [String; 2] {
 }
 
 fn safety(health: &Health) -> String {
-    let gaps = listed(&[
+    let gaps = join_counts(&[
         (health.no_copy as u64, "has no replica", "have no replica"),
         (
             health.not_failing_over as u64,
@@ -71,7 +71,7 @@ pub(super) fn rows(health: &Health) -> Vec<(&'static str, String)> {
         ("phones", phones),
         (
             "cannot register",
-            listed(&[(health.failing_accounts, "account", "accounts")]),
+            join_counts(&[(health.failing_accounts, "account", "accounts")]),
         ),
         ("calls", calls),
         ("safe", safety(health)),

@@ -179,7 +179,7 @@ fn outlook(usage: &HostUsage) -> String {
         no_copy,
         ..
     } = usage.if_it_dies;
-    let servers = health::listed(&[
+    let servers = health::join_counts(&[
         (fail_over as u64, "fails over", "fail over"),
         (require_person as u64, "needs a person", "need a person"),
         (no_copy as u64, "has no replica", "have no replica"),

@@ -110,7 +110,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 name: name.clone(),
                 source: source
                     .as_deref()
-                    .map(full_source)
+                    .map(absolute_source)
                     .transpose()?
                     .unwrap_or_default(),
                 from_server: from_server.clone(),
@@ -160,7 +160,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 /// Makes a path absolute, and returns a registry's address unchanged.
-fn full_source(source: &str) -> Result<String, Failure> {
+fn absolute_source(source: &str) -> Result<String, Failure> {
     if source.contains("://") {
         return Ok(source.to_owned());
     }
@@ -177,6 +177,6 @@ pub(super) fn name_or_source(argument: &str) -> Result<String, Failure> {
     if is_name {
         Ok(argument.to_owned())
     } else {
-        full_source(argument)
+        absolute_source(argument)
     }
 }

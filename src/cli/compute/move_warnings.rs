@@ -16,13 +16,13 @@ use crate::{Failure, Host};
 /// Warns and asks before a server changes its host.
 pub(super) fn confirm_server(host: &Host, name: &str) -> Result<(), Failure> {
     let server = get::<Server>(host, &format!("{}?usage=false", resource_path("vps", name)));
-    warn(server.iter())
+    warn_and_confirm(server.iter())
 }
 
 /// Warns and asks before all servers of a host leave it.
 pub(super) fn confirm_host(host: &Host, source_host: &str) -> Result<(), Failure> {
     let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
-    warn(servers.iter().filter(|server| is_on(server, source_host)))
+    warn_and_confirm(servers.iter().filter(|server| is_on(server, source_host)))
 }
 
 /// Warns and asks before a server is created. If no host is named, the cluster chooses the host of
@@ -66,7 +66,7 @@ fn is_on(server: &Server, host: &str) -> bool {
 
 /// Prints the warnings. One that several servers share about a network is printed only for the
 /// first.
-fn warn<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
+fn warn_and_confirm<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
     let mut printed = BTreeSet::new();
     let mut cuts_off = false;
     let warnings = servers.flat_map(|server| &server.move_warnings);

@@ -9,7 +9,7 @@ use crate::Failure;
 use crate::client::named;
 use crate::print::plain;
 use crate::table::Table;
-use crate::when::{Period, exact};
+use crate::when::{Period, format_with_nanoseconds};
 
 const TABLE: Table<Outage, 8> = Table {
     headings: [
@@ -73,7 +73,7 @@ pub fn run(
     }: &Arguments,
 ) -> Result<(), Failure> {
     period.check()?;
-    let [since, until] = [period.since, period.until].map(|time| time.map(exact));
+    let [since, until] = [period.since, period.until].map(|time| time.map(format_with_nanoseconds));
     let filters = [
         ("vps", of),
         ("partition", customer),

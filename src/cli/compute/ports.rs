@@ -13,7 +13,7 @@ use crate::table::Table;
 use crate::{Failure, Host, output};
 
 /// The maximum number of addresses in a table cell. The JSON output has more.
-const MAX_NAMED: usize = 3;
+const MAX_LISTED_VISITORS: usize = 3;
 
 const RULES: Table<ServerPortRule, 2> = Table {
     headings: ["PORTS", "OPEN TO"],
@@ -162,7 +162,7 @@ fn print_visits(name: &str, visits: &ServerPortVisits) {
 }
 
 fn visitors_cell(visitors: &PortVisitors) -> String {
-    let listed_visitors = Vec::from_iter(visitors.latest.iter().take(MAX_NAMED).map(|visitor| {
+    let listed_visitors = Vec::from_iter(visitors.latest.iter().take(MAX_LISTED_VISITORS).map(|visitor| {
         format!(
             "{} ({} ago)",
             plain(&visitor.address),

@@ -13,7 +13,7 @@ use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
 /// The maximum number of servers that are named in one line.
-const MAX_NAMED: usize = 8;
+const MAX_LISTED_NAMES: usize = 8;
 
 const HOSTS: Table<HostReadiness, 5> = Table {
     headings: [
@@ -93,15 +93,15 @@ pub fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
     }
 }
 
-fn named(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     let first = plain(
         &names
-            .chunks(MAX_NAMED)
+            .chunks(MAX_LISTED_NAMES)
             .next()
             .unwrap_or_default()
             .join(", "),
     );
-    match names.len().saturating_sub(MAX_NAMED) {
+    match names.len().saturating_sub(MAX_LISTED_NAMES) {
         0 => first,
         more => format!("{first} and {more} more"),
     }
@@ -122,7 +122,7 @@ fn print_answer(answer: &Readiness) {
         );
     }
     for left in &answer.left_to_majority {
-        println!("  {}: {}", named(&left.servers), plain(&left.detail));
+        println!("  {}: {}", format_names(&left.servers), plain(&left.detail));
         if let Some(command) = &left.command {
             println!("    {}", plain(command));
         }
@@ -133,14 +133,14 @@ fn print_answer(answer: &Readiness) {
         );
         println!(
             "  {}\n    let them grant 120 s at most",
-            named(&answer.long_registrations)
+            format_names(&answer.long_registrations)
         );
     }
     if !answer.open_to_fraud.is_empty() {
         println!("\ntoll fraud would not be stopped at these servers:");
     }
     for open in &answer.open_to_fraud {
-        println!("  {}: {}", named(&open.servers), plain(&open.detail));
+        println!("  {}: {}", format_names(&open.servers), plain(&open.detail));
     }
     if answer.ok {
         println!("\nno gaps");
@@ -151,7 +151,7 @@ fn print_answer(answer: &Readiness) {
         let servers = if gap.servers.is_empty() {
             String::new()
         } else {
-            format!("{}: ", named(&gap.servers))
+            format!("{}: ", format_names(&gap.servers))
         };
         println!(
             "  {servers}{}\n    {}",
@@ -207,7 +207,7 @@ fn alerts_text(alerts: &AlertReadiness) -> String {
             format!("last accepted {}", format_time(at))
         });
     let mail = (alerts.has_mail_server && !alerts.addresses.is_empty())
-        .then(|| format!("mailed to {} ({acceptance})", named(&alerts.addresses)));
+        .then(|| format!("mailed to {} ({acceptance})", format_names(&alerts.addresses)));
     let acceptance = if alerts.webhook_accepted_at.is_some() {
         ""
     } else {
@@ -330,7 +330,7 @@ fn print_effect(effect: &DefaultsEffect, verb: &str) {
         (&effect.no_longer_proven, "no longer get restore tests"),
     ];
     for (names, change) in changes.iter().filter(|(names, _)| !names.is_empty()) {
-        println!("these servers {verb} {change}: {}", named(names));
+        println!("these servers {verb} {change}: {}", format_names(names));
     }
     if effect.mails_administrators {
         println!("administrators {verb} get mails about alerts");

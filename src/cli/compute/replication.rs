@@ -90,7 +90,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             // A failed measurement does not stop the job from being added: its servers may not
             // exist yet, or the link may be up again by the first run.
             let measured = (!no_measure && to.to.as_deref() != Some("auto"))
-                .then(|| output::aside(|| to.measure(&job.host, &form)));
+                .then(|| output::without_recording_result(|| to.measure(&job.host, &form)));
             submit(&job.host, "POST", "/schedules", &form)?;
             match measured {
                 Some(Ok(link)) => {

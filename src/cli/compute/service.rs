@@ -21,7 +21,7 @@ pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];
 const SHORT_REGISTRATION_SECONDS: u32 = 150;
 
 /// The possible reasons why a list of phones is incomplete.
-const UNSEEN: &str = "the server's host is down or has just started, no sensor sees the server, or its phones use \
+const INCOMPLETE_LIST_REASONS: &str = "the server's host is down or has just started, no sensor sees the server, or its phones use \
                       TLS and it sends no reports";
 
 const PHONE_TABLE: Table<Phone, 5> = Table {
@@ -118,7 +118,7 @@ pub(super) fn list_phones(
             format,
         );
         if !first_page.complete {
-            eprintln!("further accounts may fail: {UNSEEN}");
+            eprintln!("further accounts may fail: {INCOMPLETE_LIST_REASONS}");
         }
         return Ok(());
     }
@@ -136,7 +136,7 @@ pub(super) fn list_phones(
         } else {
             "further phones are"
         };
-        eprintln!("{subject} unknown: {UNSEEN}");
+        eprintln!("{subject} unknown: {INCOMPLETE_LIST_REASONS}");
     }
     Ok(())
 }
@@ -214,7 +214,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         server
             .service
             .longest_registration_seconds
-            .map(|seconds| ("phones away", time_away(seconds))),
+            .map(|seconds| ("phones away", format_reregistration_time(seconds))),
     );
     rows.extend(server.service.trunks.iter().map(|trunk| {
         let status = trunk
@@ -236,7 +236,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     if server.trunks != Trunks::On {
         rows.push(("trunks", plain(server.trunks.as_str())));
     }
-    rows.extend(super::calls::toll_rows(server));
+    rows.extend(super::calls::toll_fraud_rows(server));
     if check != "auto" {
         rows.push(("check", check));
     }
@@ -258,7 +258,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
 }
 
 /// Says how long phones could take to register again, and how to shorten that.
-fn time_away(seconds: u32) -> String {
+fn format_reregistration_time(seconds: u32) -> String {
     let time = format!(
         "up to {} after a restart or a move",
         format_seconds(seconds.into())

@@ -159,8 +159,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             submit(&site.host, "PATCH", &site.path(), &form)?;
             let changed: Site = get(&site.host, &site.path())?;
             output::set("site", &changed);
-            let used = display::format_use(changed.used_bytes, changed.quota_bytes);
-            let keeps = display::format_keeps(&changed);
+            let used = display::format_space_used(changed.used_bytes, changed.quota_bytes);
+            let keeps = display::format_retention(&changed);
             println!(
                 "changed the source {}: it uses {used}; it keeps {keeps}",
                 site.name

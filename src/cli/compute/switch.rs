@@ -210,7 +210,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Drill { target, on } => {
             if let Some(task) = &target.start_task("drill", &PostServerTarget { to: on.clone() })? {
-                print_test_boot_result(task);
+                print_restore_test_result(task);
             }
             Ok(())
         }
@@ -296,7 +296,7 @@ fn take_over(
 }
 
 /// Prints the result of a restore test of a recovery point or backup.
-pub(super) fn print_test_boot_result(task: &Task) {
+pub(super) fn print_restore_test_result(task: &Task) {
     let sip = if task.answers_sip == Some(true) {
         "answered SIP"
     } else {

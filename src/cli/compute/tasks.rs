@@ -130,7 +130,7 @@ pub fn run(
             show(&get(host, &resource_path("vps-tasks", id))?)
         }
         Some(Command::Wait(TaskArguments { id, host })) => {
-            let result = output::aside(|| wait_until_task_ends(host, id));
+            let result = output::without_recording_result(|| wait_until_task_ends(host, id));
             // Print the task as JSON even if it has failed, so that scripts can inspect it.
             if result.is_err()
                 && output::is_json()

@@ -122,7 +122,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let form = PostServerBatch {
         action: BatchAction::Update,
         servers: if names.is_empty() {
-            switched_on(arguments)?
+            switched_on_server_ids(arguments)?
         } else {
             names.clone()
         },
@@ -146,7 +146,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
 }
 
-fn switched_on(
+fn switched_on_server_ids(
     Arguments {
         customer,
         pbx,
@@ -250,7 +250,7 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
                 .filter(has_ended)
                 .filter(|row| printed.insert(row.server.id.clone()))
             {
-                print_item(host, id, row);
+                print_row_outcome(host, id, row);
             }
         }
         (batch.state == TaskState::Running).then(|| Status::from(progress_of(batch)))
@@ -292,7 +292,7 @@ fn progress_of(batch: &Batch) -> String {
     )
 }
 
-fn print_item(host: &Host, batch: &str, row: &BatchRow) {
+fn print_row_outcome(host: &Host, batch: &str, row: &BatchRow) {
     clear_status_line();
     let name = plain(&row.server.name);
     if row.state == BatchRowState::Done {

@@ -111,7 +111,7 @@ pub fn run(
     }: &Arguments,
 ) -> Result<(), Failure> {
     if let Some(time_zone) = set_time_zone.clone() {
-        output::aside(|| {
+        output::without_recording_result(|| {
             submit(
                 host,
                 "PUT",

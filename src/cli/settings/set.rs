@@ -5,7 +5,7 @@ use clap::Args;
 use log_format::event::Rule;
 
 use super::{
-    PATH, listed, mode, port_range, preset, rule, to_countries, to_preset, to_rule_mode, to_webhook,
+    PATH, join_or_none, mode, port_range, preset, rule, set_countries, apply_preset, set_rule_mode, set_webhook,
 };
 use crate::address::seconds;
 use crate::{Failure, Host, requests};
@@ -41,11 +41,11 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
         .or_else(|| key.strip_prefix("rule "));
     if rule_name.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {
         let rule = rule(&rule_name.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
-        return to_rule_mode(host, rule, mode(&joined_value).map_err(invalid_value)?);
+        return set_rule_mode(host, rule, mode(&joined_value).map_err(invalid_value)?);
     }
     match name.as_str() {
-        "preset" => to_preset(host, preset(&joined_value).map_err(invalid_value)?),
-        "webhook" => to_webhook(
+        "preset" => apply_preset(host, preset(&joined_value).map_err(invalid_value)?),
+        "webhook" => set_webhook(
             host,
             if joined_value == "none" || joined_value.is_empty() {
                 "off"
@@ -59,7 +59,7 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
             .split_first()
         {
             Some((policy, countries)) if ["off", "allow", "deny"].contains(&policy.as_str()) => {
-                to_countries(host, PATH, policy, countries)
+                set_countries(host, PATH, policy, countries)
             }
             Some(_) | None => Err(invalid_value(
                 "write off, or allow or deny with countries, as in deny CN RU".to_owned(),
@@ -102,7 +102,7 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
             .to_string(),
         "sip_ports" => {
             let ranges = words(&joined_value).map(ports).collect::<Result<_, _>>()?;
-            listed(patch.sip_ports.insert(ranges).iter().map(port_range))
+            join_or_none(patch.sip_ports.insert(ranges).iter().map(port_range))
         }
         "block_seconds" => {
             // The setting's name gives the unit of a bare number.
@@ -111,7 +111,7 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
                     .or_else(|_| seconds(word))
                     .map_err(|why| format!("'{word}': {why}"))
             };
-            listed(
+            join_or_none(
                 patch
                     .block_seconds
                     .insert(words(&joined_value).map(length).collect::<Result<_, _>>()?),
@@ -126,7 +126,7 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
             let names = names
                 .filter(|name| !name.is_empty() && joined_value != "none")
                 .map(str::to_owned);
-            listed(patch.blocked_user_agents.insert(names.collect()))
+            join_or_none(patch.blocked_user_agents.insert(names.collect()))
         }
         _ => return Err(format!("no such setting can be changed; use {KEYS}")),
     };

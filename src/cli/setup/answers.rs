@@ -9,7 +9,7 @@ use consensus::rt::join::JoinToken;
 use ipnet::IpNet;
 
 /// The default cluster port, for an answer that names none.
-const USUAL_PORT: u16 = 7_100;
+const DEFAULT_CLUSTER_PORT: u16 = 7_100;
 /// The port of a mail server, if an answer has none (RFC 6409).
 const SUBMISSION_PORT: u16 = 587;
 
@@ -74,7 +74,7 @@ pub(super) fn address(answer: &str) -> Result<SocketAddr, String> {
     let without_port = || {
         answer
             .parse::<IpAddr>()
-            .map(|address| SocketAddr::new(address, USUAL_PORT))
+            .map(|address| SocketAddr::new(address, DEFAULT_CLUSTER_PORT))
     };
     let address = answer
         .parse()
@@ -110,7 +110,7 @@ pub(super) fn own_address(
     }
     if address.port() == console_port {
         return Err(format!(
-            "'{answer}' has the port of the console; use another, such as {USUAL_PORT}"
+            "'{answer}' has the port of the console; use another, such as {DEFAULT_CLUSTER_PORT}"
         ));
     }
     Ok(address)
@@ -135,10 +135,10 @@ pub(super) fn devices(answer: &str, machine_devices: &[Device]) -> Result<Vec<St
 }
 
 pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
-    if items(answer).count() > never_block::MAX_NAMED {
+    if items(answer).count() > never_block::MAX_NETWORKS {
         return Err(format!(
             "that is more than {} networks; join some",
-            never_block::MAX_NAMED
+            never_block::MAX_NETWORKS
         ));
     }
     let network = |item: &str| match item.parse::<IpNet>().is_ok() || item.parse::<IpAddr>().is_ok()

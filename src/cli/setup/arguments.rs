@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use clap::{Args, value_parser};
-use config::installation::USUAL_STATE;
+use config::installation::DEFAULT_STATE_DIR;
 
 use crate::cluster::MAX_INVITED;
-use crate::host::USUAL_CONFIG;
+use crate::host::DEFAULT_CONFIG_PATH;
 
 const SERVERS: &str = "For servers";
 const FIRST: &str = "On the first host";
@@ -24,10 +24,10 @@ pub struct Arguments {
     #[arg(long, value_name = "PORT", default_value_t = 8443, conflicts_with = "from", value_parser = value_parser!(u16).range(1..))]
     pub(super) console_port: u16,
     /// Configuration file to write
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
     pub(super) config: PathBuf,
     /// Folder for keys and data. Its owner gets all of the host's files
-    #[arg(long, value_name = "DIR", default_value = USUAL_STATE)]
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_STATE_DIR)]
     pub(super) state: PathBuf,
 }
 
@@ -135,12 +135,12 @@ impl SetupOptions {
             backup,
             &self.home_country,
         ];
-        parts.into_iter().any(|part| wanted(part).is_some())
+        parts.into_iter().any(|part| unless_none(part).is_some())
             || invite.is_some_and(|hosts| hosts > 0)
     }
 }
 
 /// The value of an option, unless it is `none`.
-pub(super) fn wanted(option: &Option<String>) -> Option<&str> {
+pub(super) fn unless_none(option: &Option<String>) -> Option<&str> {
     option.as_deref().filter(|value| *value != "none")
 }

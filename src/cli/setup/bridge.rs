@@ -24,7 +24,7 @@ use super::{Outcome, machine};
 use crate::Failure;
 
 const BRIDGE: &str = "br0";
-const BY_HAND: &str = "make the bridge yourself, as /usr/share/doc/palisade/docs/networks.md says under \"One switch\"";
+const MANUAL_BRIDGE_ADVICE: &str = "make the bridge yourself, as /usr/share/doc/palisade/docs/networks.md says under \"One switch\"";
 /// How long the bridge may take to work: a switch with spanning tree blocks a port for 30 s.
 const SETTLE_TIME: Duration = Duration::from_secs(45);
 const CONFIRM_TIME: Duration = Duration::from_secs(60);
@@ -103,7 +103,7 @@ pub(super) fn choose(
 
 impl Bridge {
     fn on(device: &str, options: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
-        machine::need("ip", "iproute2")?;
+        machine::require_program("ip", "iproute2")?;
         let network = Network::read()?;
         let link = if device == "auto" {
             network.uplink()
@@ -130,7 +130,7 @@ impl Bridge {
                 plan: None,
             });
         }
-        let change = change(link, &network).map_err(|error| anyhow!("{error:#}; {BY_HAND}"))?;
+        let change = change(link, &network).map_err(|error| anyhow!("{error:#}; {MANUAL_BRIDGE_ADVICE}"))?;
         let ping_targets = ping_targets(link, &network, options.reach)?;
         ensure!(
             !ping_targets.is_empty() || prompter == Prompter::Terminal,
@@ -233,7 +233,7 @@ fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     }
     for (tables, program) in LEGACY_FIREWALLS {
         let is_used = machine::read(Path::new(tables)).is_ok_and(|names| !names.trim().is_empty());
-        if is_used && links::legacy_rule_names(&machine::run(program, &[])?, name) {
+        if is_used && links::legacy_rule_mentions(&machine::run(program, &[])?, name) {
             bail!("a rule that `{program}` lists names '{name}', and would not apply to {BRIDGE}");
         }
     }
@@ -249,7 +249,7 @@ fn ping_targets(
     network: &Network,
     reach_address: Option<IpAddr>,
 ) -> anyhow::Result<Vec<String>> {
-    machine::need("ping", "iputils-ping")?;
+    machine::require_program("ping", "iputils-ping")?;
     if let Some(reach_address) = reach_address.map(|address| address.to_string()) {
         ensure!(
             !network.has_address(&reach_address),

@@ -11,7 +11,7 @@ use rustix::fs::{OFlags, major, minor};
 use super::machine;
 
 /// The name prefixes of local disks. Others, such as zd0 and rbd0, may be a guest's.
-const LOCAL: [&str; 5] = ["/dev/sd", "/dev/vd", "/dev/xvd", "/dev/nvme", "/dev/md"];
+const LOCAL_DISK_PREFIXES: [&str; 5] = ["/dev/sd", "/dev/vd", "/dev/xvd", "/dev/nvme", "/dev/md"];
 /// The smallest usable disk. A telephone system and its template need about this much.
 const MIN_BYTES: u64 = 1 << 30;
 /// The unit of a size in sysfs, whatever the disk's sectors are.
@@ -57,14 +57,14 @@ impl Disk {
     /// Whether setup proposes this disk: a whole, fixed, local disk that nothing uses.
     pub(super) fn is_proposed(&self) -> bool {
         self.is_local()
-            && self.fact("partition").is_empty()
-            && self.fact("removable") != "1"
+            && self.sysfs_attribute("partition").is_empty()
+            && self.sysfs_attribute("removable") != "1"
             && self.check_unused().is_ok()
     }
 
     pub(super) fn check_unused(&self) -> anyhow::Result<()> {
         let path = &self.path;
-        match self.open_alone() {
+        match self.open_exclusively() {
             Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
                 bail!("'{path}' is in use; `lsblk {path}` shows by what")
             }
@@ -83,7 +83,7 @@ impl Disk {
                 "'{path}' holds data ({kind}); if you need none of it, run `wipefs --all {path}` first"
             );
         }
-        ensure!(self.fact("ro") != "1", "'{path}' is read-only");
+        ensure!(self.sysfs_attribute("ro") != "1", "'{path}' is read-only");
         let [size, min_size] = [self.bytes(), MIN_BYTES].map(format_bytes);
         ensure!(
             self.bytes() >= MIN_BYTES,
@@ -105,16 +105,16 @@ impl Disk {
 
     /// Whether this is a local disk, or a partition of one, with a pool that is not mounted.
     pub(super) fn has_idle_pool(&self) -> bool {
-        self.is_local() && self.open_alone().is_ok() && self.has_pool()
+        self.is_local() && self.open_exclusively().is_ok() && self.has_pool()
     }
 
     fn is_local(&self) -> bool {
-        LOCAL.iter().any(|start| self.path.starts_with(start))
+        LOCAL_DISK_PREFIXES.iter().any(|start| self.path.starts_with(start))
     }
 
     /// Opens the disk exclusively. The kernel refuses that while the disk or one of its partitions
     /// is mounted, used as swap, or in an array.
-    fn open_alone(&self) -> std::io::Result<File> {
+    fn open_exclusively(&self) -> std::io::Result<File> {
         File::options()
             .read(true)
             .custom_flags(OFlags::EXCL.bits().cast_signed())
@@ -144,18 +144,18 @@ impl Disk {
             "{}  {}  {}",
             self.path,
             format_bytes(self.bytes()),
-            self.fact("device/model")
+            self.sysfs_attribute("device/model")
         )
     }
 
     fn bytes(&self) -> u64 {
-        self.fact("size")
+        self.sysfs_attribute("size")
             .parse()
             .unwrap_or(0_u64)
             .saturating_mul(SECTOR_BYTES)
     }
 
-    fn fact(&self, name: &str) -> String {
+    fn sysfs_attribute(&self, name: &str) -> String {
         machine::read(&self.in_sysfs.join(name))
             .unwrap_or_default()
             .trim()

@@ -14,9 +14,9 @@ use api_types::compute::{
 use projections::decide::Calendar;
 use serde::de::IgnoredAny;
 
-use super::arguments::{SetupOptions, wanted};
+use super::arguments::{SetupOptions, unless_none};
 use super::bridge::Bridge;
-use super::prompter::{INPUT_ENDED, MAX_TRIES, Prompter, ask, too_many, wrong};
+use super::prompter::{INPUT_ENDED, MAX_TRIES, Prompter, ask, too_many_wrong_answers, invalid_option};
 use super::{Outcome, answers, machine};
 use crate::compute::datasets::env_file;
 use crate::compute::get_items;
@@ -40,31 +40,31 @@ pub(super) struct Steps<'a> {
 
 /// Refuses wrong options before the machine is changed.
 pub(super) fn check(options: &SetupOptions, bridge: Option<&Bridge>) -> Result<(), Failure> {
-    if let Some(range) = wanted(&options.server_addresses) {
+    if let Some(range) = unless_none(&options.server_addresses) {
         let required_bridge = bridge.ok_or("they need a bridge; add --bridge-on auto".to_owned());
         required_bridge
             .and_then(|bridge| answers::server_addresses(range, &bridge.subnets))
-            .map_err(|reason| wrong("--server-addresses", &reason))?;
+            .map_err(|reason| invalid_option("--server-addresses", &reason))?;
     }
     for (name, value) in [
         ("--admin", &options.admin),
         ("--mail-from", &options.mail_from),
     ] {
-        wanted(value)
+        unless_none(value)
             .map(answers::email)
             .transpose()
-            .map_err(|reason| wrong(name, &reason))?;
+            .map_err(|reason| invalid_option(name, &reason))?;
     }
-    wanted(&options.home_country)
+    unless_none(&options.home_country)
         .map(super::home::country)
         .transpose()
-        .map_err(|reason| wrong("--home-country", &reason))?;
-    let server = wanted(&options.mail_server)
+        .map_err(|reason| invalid_option("--home-country", &reason))?;
+    let server = unless_none(&options.mail_server)
         .map(answers::mail_server)
         .transpose();
     server
         .map(drop)
-        .map_err(|reason| wrong("--mail-server", &reason))
+        .map_err(|reason| invalid_option("--mail-server", &reason))
 }
 
 impl Steps<'_> {
@@ -85,7 +85,7 @@ impl Steps<'_> {
         step: impl Fn(&mut Self) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         if !self.prompter.asks(option) {
-            return if wanted(option).is_some() {
+            return if unless_none(option).is_some() {
                 step(self)
             } else {
                 Ok(())
@@ -98,13 +98,13 @@ impl Steps<'_> {
                 Err(failure) => failure.print(),
             }
         }
-        Err(too_many())
+        Err(too_many_wrong_answers())
     }
 
     fn network(&mut self, bridge: &Bridge) -> Result<(), Failure> {
         let option = ("--server-addresses", &self.given.server_addresses);
         if let Some(network) = all_pages::<ServerNetwork>(self.host, "/networks", "")?.first() {
-            return kept(
+            return print_setting_kept(
                 option.1,
                 &format!("the network {}", network.name),
                 "network",
@@ -145,7 +145,7 @@ impl Steps<'_> {
 
     fn administrator(&mut self) -> Result<(), Failure> {
         if let Some(user) = first_administrator(self.host)? {
-            return kept(
+            return print_setting_kept(
                 &self.given.admin,
                 &format!("the administrator {}", user.email),
                 "user",
@@ -189,7 +189,7 @@ impl Steps<'_> {
         } = *self;
         let alerts = get::<Readiness>(host, "/readiness")?.alerts;
         if alerts.has_mail_server && alerts.mail_accepted_at.is_some() {
-            return kept(&given.mail_server, "its mail server", "mail");
+            return print_setting_kept(&given.mail_server, "its mail server", "mail");
         }
         let question = "Mail server for alerts (NAME or NAME:PORT)";
         let read = answers::optional(answers::mail_server);
@@ -212,7 +212,7 @@ impl Steps<'_> {
         let password = match (&user, given.mail_password_file.as_deref()) {
             (None, _) => None,
             (Some(_), None) if prompter == Prompter::Silent => {
-                return Err(wrong("--mail-user", "it needs --mail-password-file FILE"));
+                return Err(invalid_option("--mail-user", "it needs --mail-password-file FILE"));
             }
             (Some(_), file) => Some(secret::read("mail password", file)?),
         };
@@ -269,7 +269,7 @@ impl Steps<'_> {
         } = *self;
         let defaults = get::<Readiness>(host, "/readiness")?.defaults;
         if let Some(dataset) = defaults.backup {
-            return kept(
+            return print_setting_kept(
                 &given.backup,
                 &format!("its backups in {dataset}"),
                 "readiness defaults",
@@ -277,7 +277,7 @@ impl Steps<'_> {
         }
         // Naming a dataset now would count as a choice against the safe defaults.
         if !defaults.chosen {
-            return kept(
+            return print_setting_kept(
                 &given.backup,
                 "its jobs and has no defaults",
                 "readiness defaults",
@@ -350,7 +350,7 @@ impl Steps<'_> {
 }
 
 /// Gives a new cluster the time zone of its first host, so that its backups run at night.
-pub(super) fn take_time_zone(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
+pub(super) fn adopt_host_time_zone(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
     let Some(zone) = engines::host_time_zone()
         .as_deref()
         .and_then(Calendar::named)
@@ -418,7 +418,7 @@ fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
 }
 
 /// Tells the user that an option has no effect, since the cluster keeps its existing setting.
-pub(super) fn kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
+pub(super) fn print_setting_kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
     if option.is_some() {
         println!(
             "the cluster keeps {}; `palisade {command}` changes that",

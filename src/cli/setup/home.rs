@@ -40,7 +40,7 @@ pub(super) fn take(
         return Ok(());
     };
     if let Some(country) = get::<Home>(host, "/calls/home")?.country {
-        return super::first_host::kept(
+        return super::first_host::print_setting_kept(
             &options.home_country,
             &format!("its home country {country}"),
             "calls fraud",

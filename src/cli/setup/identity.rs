@@ -17,7 +17,7 @@ use log_format::ids::ClusterId;
 use super::answers::{self, Cluster, Invitation};
 use super::arguments::{Arguments, SetupOptions};
 use super::machine;
-use super::prompter::{MAX_TRIES, Prompter, ask, too_many, wrong};
+use super::prompter::{MAX_TRIES, Prompter, ask, too_many_wrong_answers, invalid_option};
 use crate::cluster::enrol;
 use crate::{Failure, secret};
 
@@ -167,9 +167,9 @@ impl Identity {
 
     pub(super) fn write(self, folder: &Path) -> Result<(), Failure> {
         match (self.cluster, &self.invitation) {
-            (Cluster::New, _) => found(self.host, folder)?,
+            (Cluster::New, _) => found_cluster(self.host, folder)?,
             (Cluster::Join, Some(invitation)) => {
-                accept(&self.host, self.is_witness, invitation, folder)?
+                join_with_invitation(&self.host, self.is_witness, invitation, folder)?
             }
             (Cluster::Join, None) => join(self.host, self.is_witness, folder)?,
         }
@@ -182,7 +182,7 @@ impl Identity {
 }
 
 /// Refuses options that describe another host than the one that is set up.
-pub(super) fn compare(options: &SetupOptions, config: &Config) -> Result<(), Failure> {
+pub(super) fn check_options_match_host(options: &SetupOptions, config: &Config) -> Result<(), Failure> {
     let refuse = |difference: String| {
         let advice = "to begin again, remove it from its cluster and purge the package";
         Err(Failure::Refused(format!(
@@ -202,7 +202,7 @@ pub(super) fn compare(options: &SetupOptions, config: &Config) -> Result<(), Fai
         return refuse(format!("at {listen} and not at '{address}'"));
     }
     if let Some(line) = &options.join {
-        let invitation = answers::invitation(line).map_err(|reason| wrong("--join", &reason))?;
+        let invitation = answers::invitation(line).map_err(|reason| invalid_option("--join", &reason))?;
         let pem = config::text_file::read_pem(&config.cluster.ca)
             .context("read the cluster's authority")?;
         if !authority_hash(pem.as_bytes()).is_ok_and(|authority| invitation.is_from(authority)) {
@@ -241,12 +241,12 @@ fn invitation(options: &SetupOptions) -> Result<Option<Invitation>, Failure> {
         .as_deref()
         .map(|file| secret::read("value of --join", Some(file)));
     let line = in_file.transpose()?.or_else(|| options.join.clone());
-    line.map(|line| answers::invitation(&line).map_err(|reason| wrong("--join", &reason)))
+    line.map(|line| answers::invitation(&line).map_err(|reason| invalid_option("--join", &reason)))
         .transpose()
 }
 
 /// Joins with the first token that no other host has used.
-fn accept(
+fn join_with_invitation(
     host: &NewHost,
     is_witness: bool,
     Invitation { via, tokens }: &Invitation,
@@ -266,7 +266,7 @@ fn accept(
 }
 
 /// Writes the only host of a new cluster into `folder`.
-fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
+fn found_cluster(host: NewHost, folder: &Path) -> Result<(), Failure> {
     let cluster_folder = folder.with_extension("cluster");
     let name = host.name.clone();
     let cluster = NewCluster {
@@ -298,7 +298,7 @@ fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failur
         default_address = via.to_string();
         host.name = ask("Name of this host", &host.name, answers::name)?;
     }
-    Err(too_many())
+    Err(too_many_wrong_answers())
 }
 
 fn ask_for_token() -> Result<JoinToken, Failure> {
@@ -309,7 +309,7 @@ fn ask_for_token() -> Result<JoinToken, Failure> {
             Err(error) => eprintln!("{error}"),
         }
     }
-    Err(too_many())
+    Err(too_many_wrong_answers())
 }
 
 fn add_networks(never_block: &[IpNet], outside: &[IpNet], file: &Path) -> anyhow::Result<()> {

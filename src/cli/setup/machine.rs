@@ -54,7 +54,7 @@ pub(super) fn has(program: &str) -> bool {
         .any(|folder| Path::new(folder).join(program).exists())
 }
 
-pub(super) fn need(program: &str, package: &str) -> anyhow::Result<()> {
+pub(super) fn require_program(program: &str, package: &str) -> anyhow::Result<()> {
     ensure!(
         has(program),
         "{program} is missing; run `apt-get install {package}`"

@@ -12,7 +12,7 @@ use anyhow::{Context, ensure};
 use api_types::compute::{HostStorage, Pool, PostPool, StartedTask};
 use engine_protocol::POOL_LABEL;
 
-use super::arguments::{SetupOptions, wanted};
+use super::arguments::{SetupOptions, unless_none};
 use super::disks::Disk;
 use super::prompter::Prompter;
 use super::{Outcome, answers, machine};
@@ -29,7 +29,7 @@ const MOUNT: &str = "/srv/palisade";
 const POOL: &str = "/srv/palisade/pool";
 const UNIT: &str = "srv-palisade.mount";
 const HEADER: &str = "# Written by `palisade setup`.\n";
-const WHAT: &str = "What=/dev/disk/by-uuid/";
+const WHAT_LINE_PREFIX: &str = "What=/dev/disk/by-uuid/";
 
 pub(super) enum Disks {
     None,
@@ -39,7 +39,7 @@ pub(super) enum Disks {
 }
 
 pub(super) fn choose(options: &SetupOptions, prompter: Prompter) -> Result<Disks, Failure> {
-    let own_disks = ours();
+    let own_disks = find_own_disks();
     if options.erase_disks.is_none() && !own_disks.is_empty() {
         return Ok(Disks::Ours(own_disks));
     }
@@ -93,7 +93,7 @@ fn read(answer: &str, own_disks: &[Disk]) -> anyhow::Result<Disks> {
     if !has_pool {
         disks.iter().try_for_each(Disk::check_unused)?;
     }
-    machine::need("mkfs.btrfs", "palisade-host")?;
+    machine::require_program("mkfs.btrfs", "palisade-host")?;
     ensure!(
         is_mount_point_free(),
         "{MOUNT} is in use; mount the disk yourself, and run `palisade storage {} --path FOLDER`",
@@ -128,7 +128,7 @@ pub(super) fn make(
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
     if let Some(pool) = of(host)? {
-        if wanted(&options.erase_disks).is_some()
+        if unless_none(&options.erase_disks).is_some()
             && matches!(choose(options, Prompter::Silent)?, Disks::ToErase(_))
         {
             let advice = "`palisade storage init` adds another";
@@ -173,7 +173,7 @@ pub(super) fn make(
             format!("`palisade storage adopt --path {POOL}` takes it in, with its servers");
         let message =
             format!("the disks hold the pool of an earlier host, and are mounted now; {advice}");
-        if wanted(&options.erase_disks).is_some() {
+        if unless_none(&options.erase_disks).is_some() {
             return Err(Failure::Refused(message));
         }
         println!("{message}");
@@ -267,7 +267,7 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
     fs::create_dir_all(POOL).with_context(|| format!("make {POOL}"))
 }
 
-fn ours() -> Vec<Disk> {
+fn find_own_disks() -> Vec<Disk> {
     if let Some(uuid) = own_uuid() {
         return Disk::all()
             .filter(|disk| disk.uuid().as_ref() == Some(&uuid))
@@ -285,7 +285,7 @@ fn own_uuid() -> Option<String> {
     let unit = machine::read(&Path::new(machine::UNITS).join(UNIT)).ok()?;
     unit.strip_prefix(HEADER)?
         .lines()
-        .find_map(|line| line.strip_prefix(WHAT))
+        .find_map(|line| line.strip_prefix(WHAT_LINE_PREFIX))
         .map(str::to_owned)
 }
 
@@ -293,7 +293,7 @@ fn own_uuid() -> Option<String> {
 fn unit(uuid: &str) -> String {
     format!(
         "{HEADER}[Unit]\nDescription=Palisade: the disks of the servers\nBefore=palisade-engines.service\n\n\
-         [Mount]\n{WHAT}{uuid}\nWhere={MOUNT}\nType=btrfs\nOptions=noatime,nofail\n\n\
+         [Mount]\n{WHAT_LINE_PREFIX}{uuid}\nWhere={MOUNT}\nType=btrfs\nOptions=noatime,nofail\n\n\
          [Install]\nWantedBy=local-fs.target\n"
     )
 }

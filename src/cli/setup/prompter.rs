@@ -14,7 +14,7 @@ use crate::print::plain;
 /// The number of wrong answers to one question after which a script is taken to be broken.
 pub(super) const MAX_TRIES: usize = 10;
 /// The maximum size of an answer in bytes: enough for the longest list of networks.
-const LONGEST: u64 = 16_384;
+const MAX_ANSWER_BYTES: u64 = 16_384;
 pub(super) const INPUT_ENDED: &str =
     "the input ended before the last question; setup is not finished";
 
@@ -59,11 +59,11 @@ impl Prompter {
             return ask(question, default_answer, read);
         }
         read(value.as_deref().unwrap_or(default_answer).trim())
-            .map_err(|reason| wrong(name, &reason))
+            .map_err(|reason| invalid_option(name, &reason))
     }
 }
 
-pub(super) fn wrong(option: &str, reason: &str) -> Failure {
+pub(super) fn invalid_option(option: &str, reason: &str) -> Failure {
     Failure::Usage(format!("{option}: {}", plain(reason)))
 }
 
@@ -90,7 +90,7 @@ pub(super) fn ask<T>(
             Err(reason) => eprintln!("{}", plain(&reason)),
         }
     }
-    Err(too_many())
+    Err(too_many_wrong_answers())
 }
 
 /// Whether the user confirms in time. Input that was typed ahead is discarded, since it proves
@@ -111,7 +111,7 @@ fn line() -> Result<String, Failure> {
     let mut line = Vec::new();
     let length = io::stdin()
         .lock()
-        .take(LONGEST)
+        .take(MAX_ANSWER_BYTES)
         .read_until(b'\n', &mut line)
         .context("read the answer")?;
     if length == 0 || !io::stdin().is_terminal() {
@@ -123,7 +123,7 @@ fn line() -> Result<String, Failure> {
     Ok(String::from_utf8_lossy(&line).into_owned())
 }
 
-pub(super) fn too_many() -> Failure {
+pub(super) fn too_many_wrong_answers() -> Failure {
     Failure::Usage(format!(
         "{MAX_TRIES} wrong answers to one question; setup is not finished"
     ))

@@ -13,13 +13,13 @@ use crate::commands::log::Until;
 /// The number of records per request, which is the API's maximum.
 const PAGE: u64 = 200;
 /// The default number of records in a list as text without `--since`.
-const USUAL_LIMIT: u64 = 100;
+const DEFAULT_LIMIT: u64 = 100;
 /// The maximum number of targets, and of changes, in one row.
 const MAX_SHOWN: usize = 6;
 /// The type of target that a request without an event has.
 const PATH: &str = "path";
 /// The types of target that are obvious from the target's name.
-const OBVIOUS: [&str; 3] = ["address", PATH, "user"];
+const SELF_EVIDENT_TARGET_TYPES: [&str; 3] = ["address", PATH, "user"];
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -45,7 +45,7 @@ pub(super) fn run(
 ) -> Result<(), Failure> {
     let has_default_limit = *format == Format::Text && !search.has_beginning();
     let limit = limit.unwrap_or(if has_default_limit {
-        USUAL_LIMIT
+        DEFAULT_LIMIT
     } else {
         u64::MAX
     });
@@ -87,7 +87,7 @@ pub(super) fn run(
 
 fn row(record: &AuditRecord) -> String {
     let actor = &record.actor;
-    let mut what = listed(record.targets.iter().map(target));
+    let mut what = join_truncated(record.targets.iter().map(target));
     let is_claimed = actor.kind == AuditActorKind::Unauthenticated && actor.email.is_some();
     let mut who = format!(
         "{}{}",
@@ -121,7 +121,7 @@ fn row(record: &AuditRecord) -> String {
         what = format!("{} {what}", record.method.as_deref().unwrap_or("-"));
     }
     what.extend(record.error_code.as_ref().map(|code| format!(": {code}")));
-    let changes = listed(record.changes.iter().filter_map(change));
+    let changes = join_truncated(record.changes.iter().filter_map(change));
     if !changes.is_empty() {
         what = format!("{what} ({changes})");
     }
@@ -142,7 +142,7 @@ fn columns([seq, at, result, action, who, what]: [&str; 6]) -> String {
 }
 
 fn target(AuditTarget { r#type: kind, name }: &AuditTarget) -> String {
-    if OBVIOUS.contains(&kind.as_str()) {
+    if SELF_EVIDENT_TARGET_TYPES.contains(&kind.as_str()) {
         name.clone()
     } else {
         format!("{kind} {name}")
@@ -170,7 +170,7 @@ fn change(
     }
 }
 
-fn listed(items: impl Iterator<Item = String>) -> String {
+fn join_truncated(items: impl Iterator<Item = String>) -> String {
     let mut texts = Vec::from_iter(items);
     if texts.len() > MAX_SHOWN {
         let more = texts.drain(MAX_SHOWN..).len();

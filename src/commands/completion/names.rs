@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// The options that say which host is asked.
 const HOST_OPTIONS: [&str; 4] = ["--config", "--server", "--ca", "--token-file"];
 /// The commands that take the name of a new object, for which nothing is proposed.
-const MAKING: [&str; 2] = ["add", "invite"];
+const CREATING_VERBS: [&str; 2] = ["add", "invite"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -61,7 +61,7 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
         (_, "partition" | "partitions", _) => Kind::Customers,
         (_, "to_site" | "site", _) => Kind::Sites,
         ("tasks", "id", _) => Kind::Tasks,
-        _ if id != "name" || MAKING.contains(&verb) || path == "server import" => return None,
+        _ if id != "name" || CREATING_VERBS.contains(&verb) || path == "server import" => return None,
         ("server", ..) => Kind::Servers,
         ("replication", ..) => Kind::ReplicationJobs,
         ("backup job", ..) => Kind::BackupJobs,

@@ -3,7 +3,7 @@
 use cli::finding::{Finding, Health};
 
 /// The package's sysctl file, which raises these limits.
-const WANTED: &str = include_str!("../../../packaging/60-palisade.conf");
+const PACKAGE_SYSCTL_FILE: &str = include_str!("../../../packaging/60-palisade.conf");
 
 /// Compares the limits with those of the package. `read` gives a file below `/proc/sys`; a limit
 /// that this kernel lacks does not count.
@@ -14,7 +14,7 @@ pub(super) fn finding(read: impl Fn(&str) -> Option<String>) -> Finding {
         (actual < wanted.parse().ok()?)
             .then(|| format!("{name} is {actual}, and should be {wanted}"))
     };
-    let low_limits = Vec::from_iter(WANTED.lines().filter_map(too_low)).join("; ");
+    let low_limits = Vec::from_iter(PACKAGE_SYSCTL_FILE.lines().filter_map(too_low)).join("; ");
     let (health, detail) = match low_limits.is_empty() {
         true => (
             Health::Good,

@@ -10,7 +10,7 @@ use palisade::runtime::confinement;
 /// What the kernel offers, and a line for each process if the host runs.
 pub(super) fn findings(config: Option<&Config>) -> Vec<Finding> {
     let running = config.and_then(processes).unwrap_or_default();
-    [kernel(confinement::offered())]
+    [kernel(confinement::available_sandboxes())]
         .into_iter()
         .chain(running.iter().map(process))
         .collect()

@@ -255,7 +255,7 @@ fn records(table: &mut Table) {
     );
     table.command(
         "Space for both on each host",
-        bytes(CallRetention::USUAL_BYTES),
+        bytes(CallRetention::DEFAULT_STORE_BYTES),
         "calls keep --size",
     );
     table.key(

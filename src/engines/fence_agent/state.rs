@@ -30,7 +30,7 @@ pub(super) struct State {
     ports: BTreeMap<u32, Port>,
     /// One port of each fenced server that runs.
     servers: BTreeMap<ServerId, u32>,
-    held: Vec<LocalServer>,
+    local_servers: Vec<LocalServer>,
     questions: Questions,
     next_poll: Duration,
     next_tick: Duration,
@@ -50,7 +50,7 @@ impl State {
             classifier: None,
             ports: BTreeMap::new(),
             servers: BTreeMap::new(),
-            held: Vec::new(),
+            local_servers: Vec::new(),
             questions: Questions::default(),
             next_poll: now,
             next_tick: now,
@@ -205,7 +205,7 @@ impl State {
             self.read(number, now, &mut actions);
         }
         if self.next_tick <= now {
-            self.next_tick = self.agent.tick(&self.held, now, &mut actions);
+            self.next_tick = self.agent.tick(&self.local_servers, now, &mut actions);
         }
         for action in actions {
             self.execute(action, now);
@@ -230,7 +230,7 @@ impl State {
                 gate: fenced.gate,
             })
         };
-        self.held = self.servers.values().filter_map(local_server).collect();
+        self.local_servers = self.servers.values().filter_map(local_server).collect();
     }
 
     fn read(&mut self, number: u32, now: Duration, actions: &mut Vec<AgentAction>) {
@@ -253,7 +253,7 @@ impl State {
                     .is_ok()
             }) {
                 self.agent
-                    .hear(&network.name, &frame, &self.held, now, actions);
+                    .hear(&network.name, &frame, &self.local_servers, now, actions);
             }
         }
     }
@@ -289,7 +289,7 @@ impl State {
     fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
         let classifier = self.classifier.as_mut()?;
         let port = *self.servers.get(&server)?;
-        let local_server = self.held.iter_mut().find(|local| local.server == server)?;
+        let local_server = self.local_servers.iter_mut().find(|local| local.server == server)?;
         let is_current =
             classifier.fenced_port(port)?.gate.claimed_at == local_server.gate.claimed_at;
         let renewed_at = if is_current { renewed_at } else { None };

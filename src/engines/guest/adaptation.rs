@@ -69,7 +69,7 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
         unlisted: 0,
     };
     adaptation
-        .attempt("interfaces", names::keep)
+        .attempt("interfaces", names::record_nic_names)
         .failed_to(ACTION)?;
     let found_settings = adaptation.adapt().failed_to(ACTION)?;
     if adaptation.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {

@@ -7,7 +7,7 @@ use crate::volume::launch::Launch;
 
 const SCRIPT: &str = "/etc/palisade/first-boot";
 /// The marker file that exists until the script has succeeded.
-const DUE: &str = "/etc/palisade/first-boot.due";
+const DUE_MARKER: &str = "/etc/palisade/first-boot.due";
 const UNIT: &str = "palisade-first-boot.service";
 const UNIT_FOLDER: &str = "/etc/systemd/system";
 
@@ -17,14 +17,14 @@ pub(super) fn prepare(files: &ConfigFiles, launch: &mut Launch) -> io::Result<()
     if files.read(SCRIPT).is_none() {
         return Ok(());
     }
-    files.write(DUE, &Entry::text(String::new()), 0o644)?;
-    let run = format!("chmod u+x {SCRIPT}; {SCRIPT} && rm {DUE}");
+    files.write(DUE_MARKER, &Entry::text(String::new()), 0o644)?;
+    let run = format!("chmod u+x {SCRIPT}; {SCRIPT} && rm {DUE_MARKER}");
     let starts_systemd = launch
         .command
         .first()
         .is_some_and(|first| files.is_same_file(first, "/lib/systemd/systemd"));
     if !starts_systemd {
-        let line = format!("if [ -e {DUE} ]; then {run}; fi; exec \"$@\"");
+        let line = format!("if [ -e {DUE_MARKER} ]; then {run}; fi; exec \"$@\"");
         if launch.command.get(2) != Some(&line) {
             launch
                 .command
@@ -42,7 +42,7 @@ pub(super) fn prepare(files: &ConfigFiles, launch: &mut Launch) -> io::Result<()
         .filter_map(|variable| variable.split('=').next())
         .filter(is_plain);
     let unit = format!(
-        "[Unit]\nDescription=The first-boot script of the image\nConditionPathExists={DUE}\n\
+        "[Unit]\nDescription=The first-boot script of the image\nConditionPathExists={DUE_MARKER}\n\
          After=mariadb.service mysql.service postgresql.service\n\
          Before=asterisk.service freepbx.service freeswitch.service kamailio.service opensips.service\n\n\
          [Service]\nType=oneshot\nExecStart=/bin/sh -c '{run}'\nPassEnvironment={}\n\

@@ -57,7 +57,7 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
         dropbear_keys
             .iter()
             .try_for_each(|path| files.remove(path))?;
-        let key = [field(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
+        let key = [ssh_string(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
         files.write(DROPBEAR_KEY, &Entry::File(key), 0o600)?;
     }
     let old_keys = files.list("etc/ssh", |name| name.starts_with("ssh_host_"));
@@ -126,11 +126,11 @@ impl HostKey {
         let seed = random::<32>()?;
         let pair = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(key_generation_error)?;
         let point = pair.public_key().as_ref();
-        let public = [algorithm.as_bytes(), point].map(field).concat();
+        let public = [algorithm.as_bytes(), point].map(ssh_string).concat();
         Ok(Self {
             algorithm,
             public,
-            secret: field(&[&seed, point].concat()),
+            secret: ssh_string(&[&seed, point].concat()),
         })
     }
 
@@ -157,12 +157,12 @@ impl HostKey {
             digits.insert(0, 0);
         }
         let public = [algorithm.as_bytes(), b"nistp256", point]
-            .map(field)
+            .map(ssh_string)
             .concat();
         Ok(Self {
             algorithm,
             public,
-            secret: field(&digits),
+            secret: ssh_string(&digits),
         })
     }
 
@@ -173,8 +173,8 @@ impl HostKey {
     /// The key in OpenSSH's own format, without a passphrase and without a comment.
     fn private_file(&self) -> io::Result<String> {
         let check = random::<4>()?;
-        let empty = field(b"");
-        let none = field(b"none");
+        let empty = ssh_string(b"");
+        let none = ssh_string(b"none");
         let mut private = [&check[..], &check, &self.public, &self.secret, &empty].concat();
         private.extend(
             (1..=u8::MAX).take(private.len().next_multiple_of(BLOCK_BYTES) - private.len()),
@@ -189,7 +189,7 @@ impl HostKey {
             &1_u32.to_be_bytes(),
         ]
         .concat();
-        let encoded = BASE64.encode(&[head, field(&self.public), field(&private)].concat());
+        let encoded = BASE64.encode(&[head, ssh_string(&self.public), ssh_string(&private)].concat());
         let lines: Vec<_> = encoded
             .as_bytes()
             .chunks(PEM_LINE_LENGTH)
@@ -204,7 +204,7 @@ impl HostKey {
 }
 
 /// Prefixes bytes with their length, which is how SSH encodes a string.
-fn field(bytes: &[u8]) -> Vec<u8> {
+fn ssh_string(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes(), bytes].concat()
 }
 

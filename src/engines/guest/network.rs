@@ -19,7 +19,7 @@ const DHCPCD_FILE: &str = "etc/dhcpcd.conf";
 /// This name sorts before the image's files, and systemd-networkd uses the first that matches.
 pub(crate) const NETWORKD_FILE: &str = "etc/systemd/network/00-palisade.network";
 /// The pattern that matches all NICs except those that keep a former name.
-const USUAL_NAMES: &str = "eth*";
+const DEFAULT_NIC_PATTERN: &str = "eth*";
 const IFUPDOWN_SETTINGS: &str = "etc/network/interfaces";
 const IFUPDOWN_HOOK: &str = "etc/network/if-pre-up.d/000palisade";
 /// The start of the ifupdown hook. With the method `static` or `dhcp`, ifupdown sets the addresses,
@@ -130,7 +130,7 @@ pub(super) fn keep_managers_off_nics(
         .iter()
         .map(|nic| nic.name.as_str())
         .filter(|name| !name.starts_with(Nic::PREFIX));
-    let names = Vec::from_iter([USUAL_NAMES].into_iter().chain(former_names));
+    let names = Vec::from_iter([DEFAULT_NIC_PATTERN].into_iter().chain(former_names));
     let mut files_to_write = Vec::new();
     if files.entry("etc/NetworkManager") != Entry::Missing {
         let devices = names.join(";interface-name:");
@@ -145,7 +145,7 @@ pub(super) fn keep_managers_off_nics(
     }
     let networkd = files.read_text(NETWORKD_FILE);
     let with_names = networkd.replace(
-        &format!("Name={USUAL_NAMES}\n"),
+        &format!("Name={DEFAULT_NIC_PATTERN}\n"),
         &format!("Name={}\n", names.join(" ")),
     );
     if with_names != networkd {

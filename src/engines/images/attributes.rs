@@ -88,7 +88,7 @@ pub(super) fn read(path: &Path, first_id: u32) -> io::Result<Vec<(String, Vec<u8
         if is_acl(name) {
             value = map_acl_ids(&value, |id| id.checked_sub(first_id))?;
         } else if name == CAPABILITY {
-            value = capability_as_inside(value, first_id);
+            value = capability_in_container_view(value, first_id);
         }
         Ok((name.to_owned(), value))
     };
@@ -101,7 +101,7 @@ pub(super) fn read(path: &Path, first_id: u32) -> io::Result<Vec<(String, Vec<u8
 
 /// Converts a capability to the container's view. There, a capability of the container's own root
 /// carries no root id.
-fn capability_as_inside(value: Vec<u8>, first_id: u32) -> Vec<u8> {
+fn capability_in_container_view(value: Vec<u8>, first_id: u32) -> Vec<u8> {
     let (&[flags, _, _, CAPABILITY_REVISION, ref sets @ .., a, b, c, d], 24) =
         (value.as_slice(), value.len())
     else {

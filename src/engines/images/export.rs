@@ -13,7 +13,7 @@ use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::tar::Writer;
-use super::{close_volume, finish_volume, folder, image_problem, layer, measure};
+use super::{restrict_volume_to_root, finish_volume, folder, image_problem, layer, measure};
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid};
 use crate::volume::ROOTFS;
@@ -92,7 +92,7 @@ impl<R: Read> Import<R> {
 
     /// Fills an empty draft. It succeeds only after the input has ended.
     pub(crate) fn unpack(self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
-        close_volume(draft)?;
+        restrict_volume_to_root(draft)?;
         let root = Root::create(&draft.join(ROOTFS))?;
         let archive = zstd::Decoder::with_buffer(self.archive).failed_to("start zstd")?;
         layer::apply(BufReader::with_capacity(MAX_BODY, archive), &root, context)?;

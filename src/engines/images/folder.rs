@@ -37,15 +37,15 @@ const HOLE_BYTES: usize = 64 << 10;
 const KERNEL_FOLDERS: [&str; 4] = ["dev", "proc", "run", "sys"];
 
 /// A file, a folder or a link that a walk has reached.
-struct Found<'a> {
+struct WalkEntry<'a> {
     /// The path, relative to the top of the walk.
     path: &'a Path,
     /// A path through the open parent folder, valid only during the visit.
-    place: &'a Path,
+    access_path: &'a Path,
     metadata: &'a Metadata,
 }
 
-type Visit<'a> = &'a mut dyn FnMut(&Found<'_>) -> io::Result<()>;
+type Visit<'a> = &'a mut dyn FnMut(&WalkEntry<'_>) -> io::Result<()>;
 
 /// Writes everything below `top` into an archive. If the owner of `top` is not an id of a
 /// container, the folder is an unprivileged container's, and all ids are counted from that owner.
@@ -82,9 +82,9 @@ pub(super) fn pack_root(
         name,
         if metadata.uid() < IDS { 0 } else { FIRST_ID },
     );
-    visit(&Found {
+    visit(&WalkEntry {
         path,
-        place: access_path,
+        access_path,
         metadata,
     })
     .map_err(|error| unreadable(path, error))?;
@@ -96,12 +96,12 @@ fn packer(
     archive: &mut Writer<impl Write>,
     prefix: &Path,
     first_id: u32,
-) -> impl FnMut(&Found<'_>) -> io::Result<()> {
+) -> impl FnMut(&WalkEntry<'_>) -> io::Result<()> {
     let mut first_names = BTreeMap::<_, PathBuf>::new();
     let mut linked_bytes = 0;
-    move |&Found {
+    move |&WalkEntry {
               path,
-              place: access_path,
+              access_path,
               metadata,
           }| {
         let path = prefix.join(path);
@@ -169,7 +169,7 @@ pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Probl
         top,
         Path::new(""),
         context,
-        &mut |&Found { metadata, .. }| {
+        &mut |&WalkEntry { metadata, .. }| {
             if metadata.is_file() && !counted.contains(&metadata.ino()) {
                 bytes = bytes.saturating_add(metadata.len());
                 if metadata.nlink() > 1 && counted.len() < MAX_HARD_LINKED_FILES {
@@ -203,7 +203,7 @@ pub(super) fn hash_tree(
         top,
         Path::new(""),
         context,
-        &mut |&Found { path, metadata, .. }| {
+        &mut |&WalkEntry { path, metadata, .. }| {
             hash_state(
                 metadata,
                 hasher.update(path.as_os_str().as_bytes()).update(b"\0"),
@@ -254,9 +254,9 @@ fn walk(
         let access_path = folder_path.join(&name);
         let mut visit_and_open = || {
             let metadata = fs::symlink_metadata(&access_path)?;
-            visit(&Found {
+            visit(&WalkEntry {
                 path: &path,
-                place: &access_path,
+                access_path: &access_path,
                 metadata: &metadata,
             })?;
             let is_kernel_folder = KERNEL_FOLDERS.iter().any(|name| path == Path::new(name))

@@ -20,7 +20,7 @@ use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 use super::compression::with_decompressed;
 use super::layer::{MAX_DEPTH, Role, Unpacker, is_folder, safe_relative_path};
 use super::tar::bad_data;
-use super::{SpaceGuard, attributes, close_volume, finish_volume, folder, formats, image_problem};
+use super::{SpaceGuard, attributes, restrict_volume_to_root, finish_volume, folder, formats, image_problem};
 use crate::context::CallContext;
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, invalid, quoted};
@@ -67,7 +67,7 @@ impl<R: Read + Send> Incoming<R> {
     }
 
     fn unpack(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
-        close_volume(volume)?;
+        restrict_volume_to_root(volume)?;
         let stage = volume.join(STAGE);
         let mut input = BufReader::with_capacity(MAX_BODY, self.input);
         records::remove(&stage).failed_to("remove an earlier pass")?;

@@ -25,7 +25,7 @@ impl AudioDetector {
     /// sample.
     pub(super) fn has_traffic(&self, init: &Process) -> bool {
         let count = || {
-            Some(datagrams(
+            Some(count_datagrams(
                 &init.read("net/snmp")?,
                 &init.read("net/snmp6").unwrap_or_default(),
             ))
@@ -45,7 +45,7 @@ impl AudioDetector {
     }
 }
 
-fn datagrams(snmp: &str, snmp6: &str) -> u64 {
+fn count_datagrams(snmp: &str, snmp6: &str) -> u64 {
     let ipv4_counters = |protocol: &'static str| {
         let mut lines = snmp
             .lines()
@@ -106,6 +106,6 @@ mod tests {
         let snmp = "Ip: InReceives ForwDatagrams\nIp: 900 1\nTcp: InSegs\nTcp: 800\n\
                     Udp: InDatagrams NoPorts OutDatagrams\nUdp: 2 700 4\n";
         let snmp6 = "Ip6InReceives   \t600\nIp6OutForwDatagrams \t8\nUdp6InDatagrams \t16\n";
-        assert_eq!(datagrams(snmp, snmp6), 31);
+        assert_eq!(count_datagrams(snmp, snmp6), 31);
     }
 }

@@ -75,9 +75,9 @@ impl Invocation {
             .collect();
         let arguments = match exec.command.as_slice() {
             [] if files.is_program(FALLBACK_SHELL) => {
-                owned(&[FALLBACK_SHELL, "-c", LOGIN_SCRIPT, shell])
+                to_strings(&[FALLBACK_SHELL, "-c", LOGIN_SCRIPT, shell])
             }
-            [] => owned(&[shell, "-l"]),
+            [] => to_strings(&[shell, "-l"]),
             command => command.to_vec(),
         };
         let mut invocation = Self {
@@ -117,7 +117,7 @@ impl Invocation {
                 .collect();
             let uid = account.uid.to_string();
             let gid = account.gid.to_string();
-            owned(&[
+            to_strings(&[
                 setpriv,
                 "--reuid",
                 &uid,
@@ -128,7 +128,7 @@ impl Invocation {
                 "--",
             ])
         } else if files.is_program("/bin/busybox") && files.is_program(FALLBACK_SHELL) {
-            owned(&[
+            to_strings(&[
                 "/bin/busybox",
                 "su",
                 "-m",
@@ -154,7 +154,7 @@ impl Invocation {
     }
 }
 
-fn owned(words: &[&str]) -> Vec<String> {
+fn to_strings(words: &[&str]) -> Vec<String> {
     words.iter().map(|word| (*word).to_owned()).collect()
 }
 

@@ -20,7 +20,7 @@ pub(super) struct Machine {
     /// Whether cgroups are mounted below /sys. Under `ip netns exec` they are not.
     shows_cgroups: bool,
     /// The contents of `/proc/1/mounts`.
-    first_mounts: String,
+    init_mounts: String,
     /// The contents of `/proc/self/cgroup`.
     membership: String,
     /// Whether AppArmor is enabled. Loading its profiles needs securityfs to be mounted.
@@ -45,7 +45,7 @@ impl Machine {
                 .flatten()
                 .flatten()
                 .any(is_cgroup),
-            first_mounts: read("/proc/1/mounts"),
+            init_mounts: read("/proc/1/mounts"),
             membership: read("/proc/self/cgroup"),
             has_apparmor: read("/sys/module/apparmor/parameters/enabled").starts_with('Y'),
             id_helpers: helpers
@@ -94,7 +94,7 @@ fn cgroups(machine: &Machine) -> Vec<String> {
         return vec![format!("{} {top} none rbind", cgroups::MOUNT)];
     }
     // Mounting cgroup2 sets its options for the whole machine, so reuse the options of PID 1.
-    let init_options = machine.first_mounts.lines().find_map(|line| {
+    let init_options = machine.init_mounts.lines().find_map(|line| {
         let mut words = line.split(' ').skip(2);
         words
             .next()
@@ -131,7 +131,7 @@ mod tests {
     fn hidden_cgroups_are_mounted_as_the_machine_has_them() {
         let hidden = |membership: &str| {
             cgroups(&Machine {
-                first_mounts: UNIFIED.into(),
+                init_mounts: UNIFIED.into(),
                 membership: membership.into(),
                 ..Machine::default()
             })

@@ -105,7 +105,7 @@ impl NetworkRepairer {
     pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
     /// Records the losses that a poll has found. Returns whether to repair them now.
-    pub(crate) fn is_due(&mut self, losses: Losses) -> bool {
+    pub(crate) fn record_poll(&mut self, losses: Losses) -> bool {
         if losses != self.losses || losses == Losses::default() {
             *self = Self { losses, polls: 0 };
         }
@@ -238,7 +238,7 @@ mod tests {
         let attempts = |is_lost: fn(u32) -> bool| {
             let mut repairer = NetworkRepairer::default();
             let found = |poll| losses(if is_lost(poll) { SUBNET } else { THROUGH_VPN }, "");
-            Vec::from_iter((1..50).filter(|poll| repairer.is_due(found(*poll))))
+            Vec::from_iter((1..50).filter(|poll| repairer.record_poll(found(*poll))))
         };
         assert_eq!(attempts(|_| true), [2, 22, 42]);
         assert!(attempts(|poll| poll % 2 == 0).is_empty());

@@ -49,7 +49,7 @@ pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
             // A frame that cannot be sent counts as lost.
             let _ = sender
                 .as_mut()
-                .map(|sender| sender.sendpacket(reverse_request(**mac)));
+                .map(|sender| sender.sendpacket(rarp_request(**mac)));
         }
     }
     // The kernel takes tens of milliseconds to close a capture, so the captures are closed in the
@@ -109,7 +109,7 @@ fn open(nic: &str) -> Result<Capture<Active>, pcap::Error> {
 }
 
 /// Builds a RARP request, the frame with which QEMU also announces a machine.
-fn reverse_request(Mac(mac): Mac) -> Vec<u8> {
+fn rarp_request(Mac(mac): Mac) -> Vec<u8> {
     let header = [
         &BROADCAST[..],
         &mac,

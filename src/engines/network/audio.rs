@@ -27,7 +27,7 @@ const SLOT: Slot = Slot {
 const MAX_ENTRIES: u32 = 131_072;
 /// The maximum number of entries of one port. Once half of the map is used, ports share the rest
 /// equally.
-const MAX_OF_A_PORT: u32 = 32_768;
+const MAX_ENTRIES_PER_PORT: u32 = 32_768;
 /// A stream is reported for this long after its last packet, and then forgotten.
 const IDLE_MICROS: u64 = 20_000_000;
 
@@ -97,13 +97,13 @@ impl AudioCounters {
             let steps = if is_budgeted {
                 MAX_ENTRIES
             } else {
-                MAX_OF_A_PORT
+                MAX_ENTRIES_PER_PORT
             };
             for (key, value) in
                 BTreeMap::from_iter(map.iter().take(steps as usize).map_while(Result::ok))
             {
-                let port = word(&key, 0);
-                let last_packet_at = long(&value, 8);
+                let port = u32_at(&key, 0);
+                let last_packet_at = u64_at(&value, 8);
                 match ports
                     .get(&port)
                     .and_then(|position| servers.get_mut(*position))
@@ -124,9 +124,9 @@ impl AudioCounters {
         let is_crowded = entries_by_port.values().sum::<u32>() >= MAX_ENTRIES / 2;
         let share = MAX_ENTRIES / 2 / u32::try_from(ports.len().max(1)).unwrap_or(u32::MAX);
         let limit = if is_crowded {
-            share.min(MAX_OF_A_PORT)
+            share.min(MAX_ENTRIES_PER_PORT)
         } else {
-            MAX_OF_A_PORT
+            MAX_ENTRIES_PER_PORT
         };
         for (port, position) in ports {
             let Some(server) = servers.get_mut(*position) else {
@@ -137,7 +137,7 @@ impl AudioCounters {
             // map between two reads.
             let budget = limit
                 .saturating_sub(entries_by_port.get(port).copied().unwrap_or(0))
-                .min(MAX_OF_A_PORT / 2);
+                .min(MAX_ENTRIES_PER_PORT / 2);
             server.is_partial |=
                 self.budgets.insert(port, [budget, 0], 0).is_err() || !has_counted_all;
             server.now = now;
@@ -164,34 +164,34 @@ fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
     let id = StreamId {
         source: endpoint_at(4, 40),
         destination: endpoint_at(20, 42),
-        ssrc: word(key, 36),
+        ssrc: u32_at(key, 36),
     };
     if u16_at(46) != 0 {
         let words = std::array::from_fn(|index| u32::from_be_bytes(bytes(value, 16 + 4 * index)));
         return server.reports.push((
             id,
             ReportHead {
-                at: long(value, 8),
+                at: u64_at(value, 8),
                 words,
             },
         ));
     }
     let timing = |offset| Timing {
-        variation: long(value, offset),
-        most_jitter: word(value, offset + 8),
-        late: word(value, offset + 12),
+        variation: u64_at(value, offset),
+        most_jitter: u32_at(value, offset + 8),
+        late: u32_at(value, offset + 12),
     };
     let counts = StreamCounts {
-        first: long(value, 0),
-        last: long(value, 8),
+        first: u64_at(value, 0),
+        last: u64_at(value, 8),
         timings: [16, 40, 64, 88].map(timing),
-        packets: word(value, 112),
-        expected: word(value, 116),
-        duplicates: word(value, 120),
-        bursts: word(value, 124),
-        sequence: Some(word(value, 136) as u16),
-        payload_type: word(value, 128) as u8,
-        is_in_silence: word(value, 140) != 0,
+        packets: u32_at(value, 112),
+        expected: u32_at(value, 116),
+        duplicates: u32_at(value, 120),
+        bursts: u32_at(value, 124),
+        sequence: Some(u32_at(value, 136) as u16),
+        payload_type: u32_at(value, 128) as u8,
+        is_in_silence: u32_at(value, 140) != 0,
     };
     server.streams.push((id, counts));
 }
@@ -204,10 +204,10 @@ fn bytes<const N: usize>(entry: &[u8], offset: usize) -> [u8; N] {
         .unwrap_or([0; N])
 }
 
-fn word(entry: &[u8], offset: usize) -> u32 {
+fn u32_at(entry: &[u8], offset: usize) -> u32 {
     u32::from_ne_bytes(bytes(entry, offset))
 }
 
-fn long(entry: &[u8], offset: usize) -> u64 {
+fn u64_at(entry: &[u8], offset: usize) -> u64 {
     u64::from_ne_bytes(bytes(entry, offset))
 }

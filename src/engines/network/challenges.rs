@@ -39,7 +39,7 @@ impl Responder {
     pub(crate) const TICK: Duration = Duration::from_millis(50);
     /// The timeout of the nftables rules, so that they expire if the service dies before it removes
     /// them.
-    pub(crate) const LONGEST: Duration = Duration::from_secs(1_800);
+    pub(crate) const RULES_TIMEOUT: Duration = Duration::from_secs(1_800);
 
     /// Starts answering challenges at these addresses, and replaces `table` with the necessary
     /// rules. `bridges` are the bridges that a request from a neighbouring machine would cross.
@@ -154,7 +154,7 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
         let networks = IpNet::aggregate(&addresses.to_vec()).into_iter().filter(|network| network.addr().is_ipv4() == (version == 4));
         let networks = Vec::from_iter(networks.map(|network| network.to_string())).join(", ");
         let elements = if networks.is_empty() { networks } else { format!("elements = {{ {networks} }};") };
-        let seconds = Responder::LONGEST.as_secs();
+        let seconds = Responder::RULES_TIMEOUT.as_secs();
         format!("set at{version} {{ type ipv{version}_addr; flags interval, timeout; timeout {seconds}s; {elements} }}\n")
     });
     let table_of = |(family, request_hook, refusal_hook)| {

@@ -79,7 +79,7 @@ impl Slot {
                 ]
                 .concat();
                 match change(RTM_NEWTFILTER, flags, &body) {
-                    Err(error) if existing == Existing::Keep && is(&error, Errno::EXIST) => Ok(()),
+                    Err(error) if existing == Existing::Keep && has_errno(&error, Errno::EXIST) => Ok(()),
                     outcome => outcome,
                 }
             })
@@ -89,7 +89,7 @@ impl Slot {
     pub(super) fn detach(self, port: u32) -> io::Result<()> {
         INGRESS_AND_EGRESS.into_iter().try_for_each(|direction| {
             match change(RTM_DELTFILTER, 0, &self.filter(port, direction)) {
-                Err(error) if NOTHING_TO_DETACH.iter().any(|code| is(&error, *code)) => Ok(()),
+                Err(error) if NOTHING_TO_DETACH.iter().any(|code| has_errno(&error, *code)) => Ok(()),
                 outcome => outcome,
             }
         })
@@ -133,10 +133,10 @@ pub(super) fn load_program(object: &mut Ebpf, name: &str) -> Result<ProgramFd, L
 
 /// Whether a change has failed because its port no longer exists.
 pub(crate) fn has_gone(error: &io::Error) -> bool {
-    is(error, Errno::NODEV)
+    has_errno(error, Errno::NODEV)
 }
 
-fn is(error: &io::Error, code: Errno) -> bool {
+fn has_errno(error: &io::Error, code: Errno) -> bool {
     Errno::from_io_error(error) == Some(code)
 }
 

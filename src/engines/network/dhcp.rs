@@ -32,7 +32,7 @@ const COMMON_SETTINGS: &str = "port=0\nbind-dynamic\nexcept-interface=lo\ndhcp-a
 
 /// The first IPv4 address of each NIC that is on a bridge of Palisade's own, or on one that it
 /// would make.
-fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
+fn served_nics(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
     let first_ipv4_config = |nic: &NicConfig| {
         definition
             .addresses()
@@ -66,7 +66,7 @@ fn require_dnsmasq() -> Result<(), Problem> {
 
 /// Fails if this machine needs DHCP and the host cannot provide it.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
-    served(definition)
+    served_nics(definition)
         .next()
         .map_or(Ok(()), |_| require_dnsmasq())
 }
@@ -86,7 +86,7 @@ pub(crate) fn follow(
             .filter_map(|entry| Some((entry.file_name().into_string().ok()?, String::new()))),
     );
     for definition in running() {
-        for (bridge, config) in served(&definition) {
+        for (bridge, config) in served_nics(&definition) {
             *hosts_by_bridge.entry(bridge.to_owned()).or_default() +=
                 &(settings_of(&definition, config) + &link_settings(bridge, config));
         }

@@ -46,7 +46,7 @@ struct State {
     /// The commands that this process has last run.
     loaded: String,
     /// Whether connection tracking still has flows from before the openings changed.
-    must_forget: bool,
+    has_stale_flows: bool,
 }
 
 impl GuardTables {
@@ -80,7 +80,7 @@ impl GuardTables {
         } else {
             records::write(&self.record, &guard)
         };
-        state.must_forget |= openings(&state.guard) != openings(&guard);
+        state.has_stale_flows |= openings(&state.guard) != openings(&guard);
         state.guard = guard;
         // Load the rules even if storing them has failed, for example on a full disk.
         self.load(&mut state).and(write_result)?;
@@ -124,18 +124,18 @@ impl GuardTables {
             .concat();
         let is_current =
             script == state.loaded && FAMILIES.into_iter().all(|family| self.is_loaded(family));
-        if is_current && !state.must_forget {
+        if is_current && !state.has_stale_flows {
             return Ok(());
         }
         let removals = FAMILIES.map(|family| rules::removal(family, &self.table));
-        let removal = if state.must_forget {
+        let removal = if state.has_stale_flows {
             removals.concat()
         } else {
             String::new()
         };
         nftables::run(&format!("{removal}{script}"))?;
         state.loaded = script;
-        state.must_forget = false;
+        state.has_stale_flows = false;
         Ok(())
     }
 
@@ -150,7 +150,7 @@ impl GuardTables {
             let mut dropped_by_server = BTreeMap::<ServerId, BTreeSet<Filtered>>::new();
             for family in FAMILIES {
                 let keys = nftables::elements_in(family, &self.table, set)?;
-                for (source, target, port) in keys.iter().filter_map(|key| dropped(key)) {
+                for (source, target, port) in keys.iter().filter_map(|key| parse_dropped_key(key)) {
                     if let Some(server) = servers.get(&source) {
                         dropped_by_server
                             .entry(*server)
@@ -210,7 +210,7 @@ fn openings(guard: &Guard) -> Vec<&[ReachRule]> {
 }
 
 /// Reads source, destination and port from a key. The kernel pads a port to four bytes.
-fn dropped(key: &[u8]) -> Option<(IpAddr, IpAddr, u16)> {
+fn parse_dropped_key(key: &[u8]) -> Option<(IpAddr, IpAddr, u16)> {
     let (addresses, port) = key.split_last_chunk::<4>()?;
     let (source, target) = addresses.split_at_checked(addresses.len() / 2)?;
     let address = |bytes: &[u8]| {

@@ -33,7 +33,7 @@ const HAS_VLAN_TAG: u32 = 0xffff_f030;
 /// A classic BPF filter that passes ARP and neighbour advertisements for this host, unless they are
 /// marked as forged by a guest. libpcap's filter language cannot read that mark. A jump's operands
 /// are the numbers of instructions to skip.
-const ANSWERS: [SockFilter; 15] = [
+const ANSWER_FILTER: [SockFilter; 15] = [
     SockFilter::new(LOAD_WORD, 0, 0, MARK),
     SockFilter::new(IF_BITS, 12, 0, FORGED_MARK),
     SockFilter::new(LOAD_WORD, 0, 0, PACKET_TYPE),
@@ -115,7 +115,7 @@ impl HostInterface {
         let mut capture =
             open().map_err(|error| failed(format!("cannot listen on {}: {error}", self.name)))?;
         SockRef::from(&capture)
-            .attach_filter(&ANSWERS)
+            .attach_filter(&ANSWER_FILTER)
             .failed_to("filter the answers to probes")?;
         // Discard the frames that arrived before the filter was attached.
         for _ in 0..MAX_BUFFERED_FRAMES {

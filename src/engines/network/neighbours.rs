@@ -46,10 +46,10 @@ const MAX_FRAMES: usize = 4_096;
 static BUDGET: Mutex<ArpBudget> = Mutex::new(ArpBudget::new());
 /// The results of the latest probes. The lock is held during a probe, so that servers which are
 /// added at the same time do not probe one address twice.
-static RESULTS: Mutex<BTreeMap<Asked, Outcome>> = Mutex::new(BTreeMap::new());
+static RESULTS: Mutex<BTreeMap<ProbeKey, Outcome>> = Mutex::new(BTreeMap::new());
 
 /// A bridge, a VLAN and an address.
-type Asked = (String, Option<u16>, IpAddr);
+type ProbeKey = (String, Option<u16>, IpAddr);
 
 struct Outcome {
     ended_at: Duration,
@@ -206,7 +206,7 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     let answers = if uncached.addresses.is_empty() {
         BTreeSet::new()
     } else {
-        ask_network(&uncached)?
+        probe_network(&uncached)?
     };
     for address in &uncached.addresses {
         let holders = answers
@@ -233,7 +233,7 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     Ok(Vec::from_iter(found))
 }
 
-fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem> {
+fn probe_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem> {
     let links = netlink::links().failed_to("list the host's interfaces")?;
     let no_bridge = || missing(format!("this host has no bridge {}", probe.bridge));
     let bridge = ports::named(&links, &probe.bridge).ok_or_else(no_bridge)?;

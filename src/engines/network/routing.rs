@@ -108,7 +108,7 @@ impl Kernel {
             self.encryption = Some(encryption);
             return Ok(());
         }
-        let mut outcome = tunnels::shape_bridges(routing, &underlay, &inputs.links);
+        let mut outcome = tunnels::configure_bridges(routing, &underlay, &inputs.links);
         let routed = routing.networks.iter().filter(|network| {
             network.is_routed || (network.range.addr().is_ipv4() && !routing.forwarded.is_empty())
         });
@@ -182,7 +182,7 @@ pub(crate) fn links() -> Result<Vec<Link>, Problem> {
 
 /// The forwarded ports of this host's own addresses on which one of its programs listens.
 pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
-    let at_host = routing.held().filter(|server| server.is_at_host);
+    let at_host = routing.servers_with_address_here().filter(|server| server.is_at_host);
     let forwards = Vec::from_iter(at_host.flat_map(|server| &server.outside.forwards));
     if forwards.is_empty() {
         return Vec::new();

@@ -68,7 +68,7 @@ impl Agent {
         arguments: Value,
     ) -> Result<Result<Value, String>, Problem> {
         let ask = || {
-            let answer = Line::open(&self.0, TIMEOUT)
+            let answer = AgentConnection::open(&self.0, TIMEOUT)
                 .and_then(|mut line| line.ask(command, arguments.clone()));
             answer.failed_to("reach the guest agent")
         };
@@ -106,9 +106,9 @@ fn is_listening(machine: &Machine) -> Result<bool, Problem> {
 }
 
 /// A socket whose reads fail after a deadline, even if bytes keep trickling in.
-struct Timed(UnixStream, Instant);
+struct DeadlineSocket(UnixStream, Instant);
 
-impl Read for Timed {
+impl Read for DeadlineSocket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "it does not answer in time");
         let time_left = self
@@ -127,12 +127,12 @@ impl Read for Timed {
     }
 }
 
-struct Line {
-    stream: BufReader<Timed>,
+struct AgentConnection {
+    stream: BufReader<DeadlineSocket>,
     timeout: Duration,
 }
 
-impl Line {
+impl AgentConnection {
     /// Connects, and skips the agent's leftover output for an earlier connection.
     fn open(machine: &Machine, timeout: Duration) -> io::Result<Self> {
         if machine.has_ended() {
@@ -141,7 +141,7 @@ impl Line {
         let socket = qmp::open(&machine.server_dir.folder.join(SOCKET), timeout)?;
         (&socket).write_all(&[DELIMITER])?;
         let mut line = Self {
-            stream: BufReader::new(Timed(socket, Instant::now())),
+            stream: BufReader::new(DeadlineSocket(socket, Instant::now())),
             timeout,
         };
         let id = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
@@ -156,7 +156,7 @@ impl Line {
     }
 
     fn send(&mut self, command: &str, arguments: Value) -> io::Result<()> {
-        let Timed(socket, deadline) = self.stream.get_mut();
+        let DeadlineSocket(socket, deadline) = self.stream.get_mut();
         *deadline = Instant::now() + self.timeout;
         socket.write_all(
             format!("{}\n", json!({"execute": command, "arguments": arguments})).as_bytes(),
@@ -202,7 +202,7 @@ pub(crate) struct CommandExit {
     pub(crate) output: Vec<u8>,
     pub(crate) errors: Vec<u8>,
     /// Whether the agent has truncated the output.
-    pub(crate) is_cut: bool,
+    pub(crate) is_truncated: bool,
 }
 
 impl CommandExit {
@@ -218,15 +218,15 @@ impl CommandExit {
             code: code
                 .and_then(|code| code.try_into().ok())
                 .unwrap_or(u8::MAX),
-            output: decoded(response, "out-data")?,
-            errors: decoded(response, "err-data")?,
-            is_cut: is_set("out-truncated") || is_set("err-truncated"),
+            output: decode_field(response, "out-data")?,
+            errors: decode_field(response, "err-data")?,
+            is_truncated: is_set("out-truncated") || is_set("err-truncated"),
         }))
     }
 }
 
 /// Decodes the base64 field `name` of an answer.
-pub(crate) fn decoded(answer: &Value, name: &str) -> Result<Vec<u8>, Problem> {
+pub(crate) fn decode_field(answer: &Value, name: &str) -> Result<Vec<u8>, Problem> {
     let text = answer.get(name).and_then(Value::as_str).unwrap_or_default();
     BASE64
         .decode(text.as_bytes())
@@ -247,7 +247,7 @@ pub(super) fn while_frozen(
     let marker = machine.server_dir.folder.join(FROZEN_MARKER);
     let server = machine.server_dir.server;
     let freeze = || {
-        let mut line = Line::open(machine, FREEZE_TIMEOUT)?;
+        let mut line = AgentConnection::open(machine, FREEZE_TIMEOUT)?;
         fs::write(&marker, "")?;
         // An agent that refuses has frozen nothing.
         line.ask("guest-fsfreeze-freeze", json!({}))?
@@ -277,7 +277,7 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     // A freeze persists even if the agent that made it has exited.
     let answer = match is_listening(machine) {
         Ok(false) => Err(io::Error::other("it does not run")),
-        _ => Line::open(machine, TIMEOUT)
+        _ => AgentConnection::open(machine, TIMEOUT)
             .and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
     };
     answer.and_then(|answer| answer.map_err(|reason| io::Error::other(quoted(reason.escape_debug())))).map_err(|error| {

@@ -224,7 +224,7 @@ fn finish(
         "the machine's disk, which needs twice its room for a moment,",
         total.unwrap_or(0),
     )?;
-    let mut convert = confined(&folder, &[]);
+    let mut convert = confined_qemu_img(&folder, &[]);
     convert.args(["convert", "-f", format, "-O", "qcow2", SOURCE, DISK]);
     let report = || {
         context.report(
@@ -272,7 +272,7 @@ fn check_is_one_file(response: &Value) -> Result<(), Problem> {
 
 /// Refuses a disk whose tables point past its end. A conversion would read zeros there.
 fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<(), Problem> {
-    let mut command = confined(folder, &HEADER_LIMITS);
+    let mut command = confined_qemu_img(folder, &HEADER_LIMITS);
     match program::run(command.args(["check", "-q", "-f", format, SOURCE]), context) {
         Err(problem) if context.check().is_ok() && !problem.detail.contains(ONLY_LEAKS) => {
             Err(invalid(
@@ -286,7 +286,7 @@ fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<()
 /// The file offset at which the disk's data ends. It is needed since `qemu-img check` misses a
 /// truncation inside the last cluster.
 fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Option<u64>, Problem> {
-    let mut command = confined(folder, &HEADER_LIMITS);
+    let mut command = confined_qemu_img(folder, &HEADER_LIMITS);
     let result = program::read_from(
         command.args(["map", "--output=json", "-f", format, SOURCE]),
         context,
@@ -319,7 +319,7 @@ fn query_qemu_img(
     arguments: &[&str],
     context: &CallContext,
 ) -> Result<Value, Problem> {
-    let mut command = confined(folder, &HEADER_LIMITS);
+    let mut command = confined_qemu_img(folder, &HEADER_LIMITS);
     let output = program::run(
         command.args(arguments).args(["--output=json", SOURCE]),
         context,
@@ -339,7 +339,7 @@ fn unreadable(problem: Problem, context: &CallContext) -> Problem {
 
 /// A confined `qemu-img`, run through the programs in `wrapper`. It enters the folder while it is
 /// still root.
-fn confined(folder: &Path, wrapper: &[&str]) -> Command {
+fn confined_qemu_img(folder: &Path, wrapper: &[&str]) -> Command {
     let mut command = program::command("unshare");
     command.current_dir(folder).args([
         "--net",

@@ -10,7 +10,7 @@ use log_format::event::{CpuModel, Problem, ServerOption};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::identity::{self, Settled};
+use super::identity::{self, ChosenHardware};
 use super::processor::{self, Accelerator, NESTING_FEATURES, Processor};
 use super::qmp::{Qmp, items};
 use super::{Machine, PROGRAM, image};
@@ -36,7 +36,7 @@ pub(crate) const FILES: [&str; 6] = [
     ISO,
 ];
 /// How many missing features of a processor a refusal names.
-const NAMED_FEATURES: usize = 5;
+const MAX_LISTED_FEATURES: usize = 5;
 
 /// The virtual hardware of one run of a machine, as far as its settings do not determine it.
 #[derive(Default, Serialize, Deserialize)]
@@ -56,11 +56,11 @@ impl Build {
         accelerator: Accelerator,
     ) -> Result<Self, Problem> {
         let chosen = ServerOption::cpu_model(&definition.options).copied();
-        let Settled {
+        let ChosenHardware {
             machine_type,
             cpu_model,
             hides_nesting,
-        } = identity::settle(server_dir, volume, chosen, accelerator)?;
+        } = identity::choose_hardware(server_dir, volume, chosen, accelerator)?;
         admit_model(cpu_model, accelerator)?;
         // Under KVM only the host's own model has these features.
         let hidden: &[&str] = if hides_nesting && cpu_model == CpuModel::Host {
@@ -200,7 +200,7 @@ pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware
     let machine_type = machine_type(&mut qmp)?;
     let address_bits = address_bits(&mut qmp)?;
     let is_emulated = qmp.ask("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
-    let question = processor::question(devices.cpu_model, &hidden_features, is_emulated);
+    let question = processor::expansion_arguments(devices.cpu_model, &hidden_features, is_emulated);
     let mut processor = Processor::of(&qmp.ask("query-cpu-model-expansion", question)?);
     processor
         .features
@@ -279,7 +279,7 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
         ("query-machines", json!({})),
         (
             "query-cpu-model-expansion",
-            processor::question(CpuModel::Host, &[], is_emulated),
+            processor::expansion_arguments(CpuModel::Host, &[], is_emulated),
         ),
         ("quit", json!({})),
     ] {
@@ -342,7 +342,7 @@ fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<S
         .features
         .iter()
         .filter(|name| capabilities.processor.lacks.contains(name));
-    let lacking = Vec::from_iter(lacking.take(NAMED_FEATURES).map(String::as_str));
+    let lacking = Vec::from_iter(lacking.take(MAX_LISTED_FEATURES).map(String::as_str));
     Some(if capabilities.version < hardware.version {
         format!("its QEMU {own_major}.{own_minor} is older than the machine's, {major}.{minor}")
     } else if !capabilities.machine_types.contains(&hardware.machine_type) {

@@ -34,7 +34,7 @@ struct Record {
 }
 
 /// The hardware that a volume asks for at a start.
-pub(super) struct Settled {
+pub(super) struct ChosenHardware {
     pub(super) machine_type: String,
     pub(super) cpu_model: CpuModel,
     pub(super) hides_nesting: bool,
@@ -140,12 +140,12 @@ pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem>
 
 /// Chooses the machine type and the CPU for a start. A host that lacks the recorded type uses its
 /// newest one for this run, so that a failover still succeeds.
-pub(super) fn settle(
+pub(super) fn choose_hardware(
     server_dir: &ServerDir,
     volume: &Path,
     chosen_model: Option<CpuModel>,
     accelerator: Accelerator,
-) -> Result<Settled, Problem> {
+) -> Result<ChosenHardware, Problem> {
     let listing = program::run(
         program::command(super::PROGRAM).args(["-machine", "help"]),
         &CallContext::default(),
@@ -183,7 +183,7 @@ pub(super) fn settle(
         tracing::warn!("vps" = %server_dir.server, ?wanted, "this QEMU lacks a machine's type, and gives it {newest_type}");
         newest_type
     });
-    Ok(Settled {
+    Ok(ChosenHardware {
         machine_type: machine_type.to_owned(),
         cpu_model: model,
         hides_nesting: record.hides_nesting,

@@ -122,7 +122,7 @@ impl Side {
         let listener = records::remove(path.as_ref())
             .and_then(|()| UnixListener::bind(&path))
             .failed_to(what)?;
-        self.qmp.name_file(JOB, &listener)?;
+        self.qmp.pass_named_file(JOB, &listener)?;
         self.qmp.ask(
             "nbd-server-start",
             json!({"addr": {"type": "fd", "data": {"str": JOB}}}),
@@ -137,7 +137,7 @@ impl Side {
 
     /// Lets the target read the machine's memory from this socket.
     pub(crate) fn expect_memory(&mut self, socket: UnixStream) -> Result<(), Problem> {
-        self.qmp.name_file("memory", &socket)?;
+        self.qmp.pass_named_file("memory", &socket)?;
         drop(socket);
         self.qmp
             .ask("migrate-incoming", json!({"uri": "fd:memory"}))
@@ -151,7 +151,7 @@ impl Side {
         disk_bytes: u64,
         check: Check<'_>,
     ) -> Result<(), Problem> {
-        self.qmp.name_file(JOB, &socket)?;
+        self.qmp.pass_named_file(JOB, &socket)?;
         drop(socket);
         let server = json!({"type": "fd", "str": JOB});
         self.qmp.ask(
@@ -161,7 +161,7 @@ impl Side {
         let job = json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "sync": "full", "auto-dismiss": false});
         self.qmp.ask("blockdev-mirror", job)?;
         self.has_mirror = true;
-        self.until(check, |qmp| {
+        self.wait_until(check, |qmp| {
             let job = Job::require_healthy(qmp, JOB)?;
             if MAX_DISK_COPIES * disk_bytes + (1 << 30) < job.progress().0 {
                 return Err(failed(
@@ -179,7 +179,7 @@ impl Side {
         socket: UnixStream,
         check: Check<'_>,
     ) -> Result<Instant, Problem> {
-        self.qmp.name_file("memory", &socket)?;
+        self.qmp.pass_named_file("memory", &socket)?;
         drop(socket);
         let mut downtime_limit = PAUSE_MILLIS.0;
         let has_mirror = self.has_mirror;
@@ -188,7 +188,7 @@ impl Side {
             json!({"max-bandwidth": NO_LIMIT, "downtime-limit": downtime_limit}),
         )?;
         self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
-        self.until(check, |qmp| {
+        self.wait_until(check, |qmp| {
             let response = progress(qmp)?;
             let passes = response
                 .pointer("/ram/dirty-sync-count")
@@ -220,19 +220,19 @@ impl Side {
         if has_mirror {
             // Cancelling a mirror that is ready completes it, with all writes at its target.
             self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
-            self.until(&check, |qmp| {
+            self.wait_until(&check, |qmp| {
                 Ok(Job::require_healthy(qmp, JOB)?.is("concluded"))
             })?;
         }
         self.qmp
             .ask("migrate-continue", json!({"state": "pre-switchover"}))?;
-        self.until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
+        self.wait_until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
             .map(|()| paused_at)
     }
 
     /// Waits until the target has the whole machine, which is paused.
     pub(crate) fn await_machine(&mut self, check: Check<'_>) -> Result<(), Problem> {
-        self.until(check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
+        self.wait_until(check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
     }
 
     pub(crate) fn close_mirror(&mut self) -> Result<(), Problem> {
@@ -251,7 +251,7 @@ impl Side {
         Ok(())
     }
 
-    fn until(
+    fn wait_until(
         &mut self,
         check: Check<'_>,
         mut is_reached: impl FnMut(&mut Qmp) -> Result<bool, Problem>,

@@ -18,7 +18,7 @@ use crate::records;
 const MAX_MEMBERS: usize = 4_096;
 const CHUNK_BYTES: u64 = 1 << 20;
 const DISK_EXTENSIONS: [&str; 5] = [".vmdk", ".vhdx", ".qcow2", ".img", ".raw"];
-const AGAIN: &str = "copy or download it again, or unpack it with tar and give its disk";
+const RETRY_ADVICE: &str = "copy or download it again, or unpack it with tar and give its disk";
 
 /// The offset and the length of a member's contents.
 type Range = (u64, u64);
@@ -31,7 +31,7 @@ struct Ova<'a, R> {
 }
 
 /// Reads these ranges of an archive, the last one first, as one file.
-struct Joined<'a, R>(&'a mut R, Vec<Range>);
+struct JoinedRanges<'a, R>(&'a mut R, Vec<Range>);
 
 /// Passes the one disk of an OVA to `write`, chunk by chunk.
 pub(crate) fn unpack(
@@ -105,7 +105,7 @@ fn members_of(archive: &mut (impl Read + Seek)) -> io::Result<BTreeMap<String, R
 
 impl<R: Read + Seek> Ova<'_, R> {
     /// Opens a member, or its numbered pieces as one file.
-    fn open(&mut self, name: &str) -> Result<Joined<'_, R>, Problem> {
+    fn open(&mut self, name: &str) -> Result<JoinedRanges<'_, R>, Problem> {
         let prefix = format!("{name}.0");
         let chunks = self
             .members
@@ -122,10 +122,10 @@ impl<R: Read + Seek> Ova<'_, R> {
             self.members
                 .get(name)
                 .copied()
-                .ok_or_else(|| invalid(format!("the OVA lacks its part {}; {AGAIN}", quoted(name))))
+                .ok_or_else(|| invalid(format!("the OVA lacks its part {}; {RETRY_ADVICE}", quoted(name))))
         };
         let ranges = names.iter().map(member_range).collect::<Result<_, _>>()?;
-        Ok(Joined(&mut self.archive, ranges))
+        Ok(JoinedRanges(&mut self.archive, ranges))
     }
 
     /// The name and the text of the member with this file extension.
@@ -158,7 +158,7 @@ impl<R: Read + Seek> Ova<'_, R> {
         };
         let damaged = |reason: &dyn std::fmt::Display| {
             invalid(format!(
-                "the OVA's descriptor {descriptor_name} is damaged: {reason}; {AGAIN}"
+                "the OVA's descriptor {descriptor_name} is damaged: {reason}; {RETRY_ADVICE}"
             ))
         };
         let elements_named = |name| elements(&text, name).map_err(|reason| damaged(&reason));
@@ -183,7 +183,7 @@ impl<R: Read + Seek> Ova<'_, R> {
                 declared_bytes.filter(|declared_bytes| ![0, bytes].contains(declared_bytes))
             {
                 return Err(invalid(format!(
-                    "the OVA's part {} has {bytes} bytes, and its descriptor says {declared_bytes}; {AGAIN}",
+                    "the OVA's part {} has {bytes} bytes, and its descriptor says {declared_bytes}; {RETRY_ADVICE}",
                     quoted(name)
                 )));
             }
@@ -222,7 +222,7 @@ impl<R: Read + Seek> Ova<'_, R> {
             let digits = digits.trim().trim_start_matches('=').trim().to_lowercase();
             let algorithms = [&SHA1_FOR_LEGACY_USE_ONLY, &SHA256, &SHA512];
             let algorithm = algorithms.into_iter().find(|algorithm| algorithm.output_len() * 2 == digits.len()).ok_or_else(|| {
-                invalid(format!("line {number} of the OVA's manifest {manifest_name} is not like SHA256(disk1.vmdk)= DIGITS; {AGAIN}"))
+                invalid(format!("line {number} of the OVA's manifest {manifest_name} is not like SHA256(disk1.vmdk)= DIGITS; {RETRY_ADVICE}"))
             })?;
             if !verified.insert((name, digits.clone())) {
                 continue;
@@ -238,7 +238,7 @@ impl<R: Read + Seek> Ova<'_, R> {
             )?;
             if HEXLOWER.encode(hash.finish().as_ref()) != digits {
                 return Err(invalid(format!(
-                    "the OVA's part {} does not match its checksum in {manifest_name}; {AGAIN}",
+                    "the OVA's part {} does not match its checksum in {manifest_name}; {RETRY_ADVICE}",
                     quoted(name)
                 )));
             }
@@ -247,7 +247,7 @@ impl<R: Read + Seek> Ova<'_, R> {
     }
 }
 
-impl<R: Read + Seek> Read for Joined<'_, R> {
+impl<R: Read + Seek> Read for JoinedRanges<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.1.pop_if(|(_, remaining)| *remaining == 0).is_some() {}
         let Some((offset, remaining)) = self.1.last_mut() else {
@@ -338,5 +338,5 @@ fn file_name(path: &str) -> &str {
 }
 
 fn unreadable(error: io::Error) -> Problem {
-    invalid(format!("the OVA cannot be read: {error}; {AGAIN}"))
+    invalid(format!("the OVA cannot be read: {error}; {RETRY_ADVICE}"))
 }

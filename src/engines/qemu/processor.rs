@@ -33,7 +33,7 @@ pub(super) struct Processor {
 }
 
 impl Processor {
-    /// Reads the answer to [`question`].
+    /// Reads the answer to [`expansion_arguments`].
     pub(super) fn of(expansion: &Value) -> Self {
         let properties = expansion
             .pointer("/model/props")
@@ -61,7 +61,7 @@ impl Processor {
 
     /// The features of a named model that this processor lacks. QEMU would only warn of them.
     pub(super) fn lacking_for(&self, model: CpuModel) -> Vec<&'static str> {
-        let (_, mut added) = parts(model, false);
+        let (_, mut added) = base_and_features(model, false);
         added.retain(|feature| self.lacks.iter().any(|name| name == feature));
         added
     }
@@ -112,7 +112,7 @@ pub(super) fn resolved(model: CpuModel, is_emulated: bool) -> CpuModel {
 }
 
 /// QEMU's name for a model, and the features that are added to it.
-fn parts(model: CpuModel, is_emulated: bool) -> (&'static str, Vec<&'static str>) {
+fn base_and_features(model: CpuModel, is_emulated: bool) -> (&'static str, Vec<&'static str>) {
     match resolved(model, is_emulated) {
         CpuModel::Host => (if is_emulated { "max" } else { "host" }, Vec::new()),
         CpuModel::Kept | CpuModel::Qemu64 => ("qemu64", Vec::new()),
@@ -122,8 +122,8 @@ fn parts(model: CpuModel, is_emulated: bool) -> (&'static str, Vec<&'static str>
 }
 
 /// The arguments of `query-cpu-model-expansion` for a model without the features in `hidden`.
-pub(super) fn question(model: CpuModel, hidden: &[String], is_emulated: bool) -> Value {
-    let (name, added) = parts(model, is_emulated);
+pub(super) fn expansion_arguments(model: CpuModel, hidden: &[String], is_emulated: bool) -> Value {
+    let (name, added) = base_and_features(model, is_emulated);
     let mut properties = BTreeMap::from_iter(added.into_iter().map(|feature| (feature, true)));
     properties.extend(hidden.iter().map(|feature| (feature.as_str(), false)));
     json!({"type": "static", "model": {"name": name, "props": properties}})
@@ -136,7 +136,7 @@ pub(super) fn argument(
     address_bits: Option<u8>,
     is_emulated: bool,
 ) -> String {
-    let (name, added) = parts(model, is_emulated);
+    let (name, added) = base_and_features(model, is_emulated);
     let mut options = vec![name.to_owned()];
     options.extend(added.iter().map(|feature| format!("{feature}=on")));
     options.extend(hidden.iter().map(|feature| format!("{feature}=off")));

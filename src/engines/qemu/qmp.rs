@@ -96,7 +96,7 @@ impl Qmp {
     }
 
     /// Passes a descriptor to QEMU under a name, by which a later command refers to it.
-    pub(super) fn name_file(&mut self, name: &str, file: &impl AsFd) -> Result<(), Problem> {
+    pub(super) fn pass_named_file(&mut self, name: &str, file: &impl AsFd) -> Result<(), Problem> {
         self.exchange("getfd", json!({"fdname": name}), Some(file.as_fd()))
             .map(drop)
     }

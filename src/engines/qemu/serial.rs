@@ -14,13 +14,13 @@ use crate::problem::{IoContext, invalid};
 const LOCK_FILE: &str = "serial.lock";
 
 /// One user's exclusive connection to the serial console.
-pub(crate) struct Line {
+pub(crate) struct SerialSession {
     pub(crate) socket: UnixStream,
     machine: Machine,
     _lock: File,
 }
 
-impl Line {
+impl SerialSession {
     pub(crate) fn open(server_dir: &ServerDir) -> Result<Self, Problem> {
         let machine = Machine::find(server_dir)
             .ok_or_else(|| invalid("the server does not run; start it first"))?;
@@ -29,7 +29,7 @@ impl Line {
         })?;
         let (socket, qemu_end) = UnixStream::pair().failed_to("open the serial console")?;
         let mut qmp = machine.connect()?;
-        qmp.name_file("serial", &qemu_end)?;
+        qmp.pass_named_file("serial", &qemu_end)?;
         let address = json!({"type": "fd", "data": {"str": "serial"}});
         qmp.ask(
             "chardev-change",
@@ -43,7 +43,7 @@ impl Line {
     }
 }
 
-impl Drop for Line {
+impl Drop for SerialSession {
     fn drop(&mut self) {
         // Fails only if the VM has exited.
         let _ = self.machine.ask("chardev-change", ring_buffer());

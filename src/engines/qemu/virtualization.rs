@@ -22,7 +22,7 @@ use crate::records::{self, held};
 
 const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
 /// The last result of the test guest, which is run again at each check until it succeeds.
-static LAST_GUEST: Mutex<Option<Result<(), i32>>> = Mutex::new(None);
+static LAST_TEST_RESULT: Mutex<Option<Result<(), i32>>> = Mutex::new(None);
 /// The timeout for the test guest. QEMU needs 0.1 s, but a busy host must not fail the check.
 const TEST_GUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The test guest's machine code, at the reset vector: `mov al, 0x2a; out 0xf4, al; hlt`.
@@ -105,11 +105,11 @@ impl Facts {
 /// Runs the check now, so that a module that was just loaded is noticed at once.
 pub(crate) fn current() -> Virtualization {
     Facts::probe(|| {
-        if *held(&LAST_GUEST) == Some(Ok(())) {
+        if *held(&LAST_TEST_RESULT) == Some(Ok(())) {
             return Ok(());
         }
         let result = run_guest("kvm");
-        *held(&LAST_GUEST) = Some(result);
+        *held(&LAST_TEST_RESULT) = Some(result);
         result
     })
     .judge()
@@ -120,7 +120,7 @@ pub(crate) fn current() -> Virtualization {
 /// unresponsive.
 pub(crate) fn for_capabilities() -> Virtualization {
     static RETRY: Mutex<Option<JoinHandle<Virtualization>>> = Mutex::new(None);
-    let failure = held(&LAST_GUEST).filter(Result::is_err);
+    let failure = held(&LAST_TEST_RESULT).filter(Result::is_err);
     let result = failure.map_or_else(current, |failure| {
         let mut retry = held(&RETRY);
         if retry.as_ref().is_none_or(JoinHandle::is_finished) {

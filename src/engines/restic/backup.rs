@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::call::Call;
 use super::failure::{Cause, Failure};
-use super::snapshots::{self, TAG, VOIDS};
+use super::snapshots::{self, TAG, INCOMPLETE_TAG_PREFIX};
 use super::{Repository, holes};
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, failed, invalid};
@@ -101,16 +101,16 @@ impl Repository<'_> {
         ) {
             (Ok(()), Some(_)) => Ok(summary.total_bytes_processed),
             (Ok(()), None) => Err(failed("restic has not named the snapshot that it saved").into()),
-            (Err(failure), Some(id)) => self.void(&id, point).and(Err(failure)),
+            (Err(failure), Some(id)) => self.mark_incomplete(&id, point).and(Err(failure)),
             (Err(failure), None) => Err(failure),
         }
     }
 
     /// Makes sure that an incomplete snapshot never counts as a backup.
-    fn void(&self, id: &str, point: RecoveryPointId) -> Result<(), Failure> {
+    fn mark_incomplete(&self, id: &str, point: RecoveryPointId) -> Result<(), Failure> {
         // Mark it as void by adding an empty snapshot. Removing it would need an exclusive lock and
         // the right to delete, and adding needs neither.
-        let tags = format!("--tag={TAG},{},{VOIDS}{id}", snapshots::point_tag(point));
+        let tags = format!("--tag={TAG},{},{INCOMPLETE_TAG_PREFIX}{id}", snapshots::point_tag(point));
         let call = Call::writing(&[
             "backup",
             "--force",

@@ -59,7 +59,7 @@ pub(super) struct Call<'a> {
 }
 
 /// A restic process, which is terminated on drop.
-struct Running(Child);
+struct ResticProcess(Child);
 
 /// Splits restic's standard output or error into lines.
 struct Lines {
@@ -70,7 +70,7 @@ struct Lines {
 }
 
 /// How much restic had done when it last made progress.
-struct Work {
+struct Progress {
     at: Instant,
     bytes: u64,
     ticks: u64,
@@ -95,7 +95,7 @@ impl Call<'_> {
 impl Repository<'_> {
     /// Runs restic to its end, and passes each line of its output to `read`.
     pub(super) fn run(&self, call: &Call<'_>, read: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
-        let _writer = (call.writes && call.unlocks_as.is_none()).then(|| self.locks.count_writer());
+        let _writer = (call.writes && call.unlocks_as.is_none()).then(|| self.locks.register_writer());
         let mut running = self.start(call)?;
         let mut output = Lines::of(running.0.stdout.take()).failed_to("read from restic")?;
         let mut errors = Lines::of(running.0.stderr.take()).failed_to("read from restic")?;
@@ -104,7 +104,7 @@ impl Repository<'_> {
             &self.location,
             call.arguments.first().map_or("", String::as_str),
         );
-        let mut progress = Work {
+        let mut progress = Progress {
             at: began,
             bytes: 0,
             ticks: 0,
@@ -173,7 +173,7 @@ impl Repository<'_> {
             .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < FULL_BELOW_BYTES)
     }
 
-    fn start(&self, call: &Call<'_>) -> Result<Running, Problem> {
+    fn start(&self, call: &Call<'_>) -> Result<ResticProcess, Problem> {
         let mut command = sandbox::command(&Mounts {
             root: &self.home.join(super::ROOT_FOLDER),
             program: &self.program,
@@ -194,7 +194,7 @@ impl Repository<'_> {
         command
             .args(&call.arguments)
             .args((!call.writes).then_some("--no-lock"));
-        command.spawn().map(Running).failed_to("start restic")
+        command.spawn().map(ResticProcess).failed_to("start restic")
     }
 }
 
@@ -254,7 +254,7 @@ impl Lines {
     }
 }
 
-impl Work {
+impl Progress {
     /// Records whether the process has made progress, and returns the bytes that it has written. It
     /// uses the kernel's counters, which unlike restic's reports work for every command and
     /// version.
@@ -283,7 +283,7 @@ impl Work {
     }
 }
 
-impl Drop for Running {
+impl Drop for ResticProcess {
     fn drop(&mut self) {
         if matches!(self.0.try_wait(), Ok(None)) {
             let _ = kill_process(Pid::from_child(&self.0), Signal::INT);

@@ -40,7 +40,7 @@ const STALE_INDEX: [&str; 4] = [
 
 /// A file whose contents do not match its name.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Changed {
+enum CorruptFile {
     Pack(String),
     /// A snapshot's file, by the first digits of its id, which are all that restic prints.
     Snapshot(String),
@@ -49,7 +49,7 @@ enum Changed {
 /// The damage that `restic check` has reported.
 #[derive(Default)]
 struct Damage {
-    changed: BTreeSet<Changed>,
+    changed: BTreeSet<CorruptFile>,
     has_stale_index: bool,
     has_unreadable_tree: bool,
 }
@@ -69,8 +69,8 @@ impl Damage {
         let snapshot = line
             .split_once("<snapshot/")
             .filter(|(_, rest)| rest.contains("invalid data"));
-        let changed = (pack.and_then(id).map(Changed::Pack))
-            .or_else(|| id(snapshot?.1).map(Changed::Snapshot));
+        let changed = (pack.and_then(id).map(CorruptFile::Pack))
+            .or_else(|| id(snapshot?.1).map(CorruptFile::Snapshot));
         if self.changed.len() < MAX_CHANGED_FILES {
             self.changed.extend(changed);
         }
@@ -149,7 +149,7 @@ impl Repository<'_> {
         let mut has_packs = false;
         for file in &damage.changed {
             match (file, &self.location.backend) {
-                (Changed::Pack(id), _) if can_salvage => {
+                (CorruptFile::Pack(id), _) if can_salvage => {
                     salvage.arguments.push(id.clone());
                     has_packs = true;
                 }
@@ -157,7 +157,7 @@ impl Repository<'_> {
                     set_aside(folder, file).failed_to("set a damaged file aside")?
                 }
                 (_, Backend::Web(_) | Backend::Ssh(_)) => {
-                    let (folder, id) = file.place();
+                    let (folder, id) = file.folder_and_prefix();
                     let advice = format!(
                         "this restic cannot remove {folder}/{id:.10}…; move that file away on the server"
                     );
@@ -182,9 +182,9 @@ impl Repository<'_> {
     }
 }
 
-impl Changed {
+impl CorruptFile {
     /// The file's folder in a repository, and the prefix of its name.
-    fn place(&self) -> (String, &str) {
+    fn folder_and_prefix(&self) -> (String, &str) {
         match self {
             Self::Pack(id) => (format!("data/{id:.2}"), id),
             Self::Snapshot(id) => ("snapshots".to_owned(), id),
@@ -193,8 +193,8 @@ impl Changed {
 }
 
 /// Moves a file into [`DAMAGED_FOLDER`], if its hash proves that it is corrupt.
-fn set_aside(repository: &Path, file: &Changed) -> io::Result<()> {
-    let (folder, id) = file.place();
+fn set_aside(repository: &Path, file: &CorruptFile) -> io::Result<()> {
+    let (folder, id) = file.folder_and_prefix();
     let repository = fs::canonicalize(repository)?;
     let from = repository.join(folder);
     let to = repository.join(DAMAGED_FOLDER);

@@ -38,8 +38,8 @@ const LOST_FILE: [&str; 7] = [
     "not satisfiable",
 ];
 /// The commands that remove files, and the additional messages with which a removal is refused.
-const REMOVERS: [&str; 2] = ["unlock", "forget"];
-const NO_REMOVAL: [&str; 6] = [
+const REMOVING_COMMANDS: [&str; 2] = ["unlock", "forget"];
+const REMOVAL_REFUSALS: [&str; 6] = [
     "read-only file system",
     "operation not permitted",
     "permission denied",
@@ -49,7 +49,7 @@ const NO_REMOVAL: [&str; 6] = [
 ];
 
 /// Each cause of failure, with the lower-case messages that indicate it. The first match wins.
-const SIGNS: [(Cause, &[&str]); 10] = [
+const CAUSE_PATTERNS: [(Cause, &[&str]); 10] = [
     (Cause::WrongPassword, &["wrong password or no key found"]),
     (
         Cause::Full,
@@ -240,12 +240,12 @@ impl<'a> Messages<'a> {
         let is_lost = contains_any(&["(<data/", "(<index/"])
             && !contains_any(&["save(<"])
             && contains_any(&LOST_FILE);
-        (SIGNS
+        (CAUSE_PATTERNS
             .iter()
             .find(|(_, patterns)| contains_any(patterns))
             .map(|(cause, _)| *cause))
         .or(
-            (REMOVERS.contains(&self.command) && contains_any(&NO_REMOVAL))
+            (REMOVING_COMMANDS.contains(&self.command) && contains_any(&REMOVAL_REFUSALS))
                 .then_some(Cause::Refused),
         )
         .or(is_lost.then_some(Cause::Damaged))
@@ -253,7 +253,7 @@ impl<'a> Messages<'a> {
 
     /// Whether a removal was refused. Before restic 0.19, `forget` exits with 0 even then.
     pub(super) fn has_refused_removal(&self) -> bool {
-        REMOVERS.contains(&self.command)
+        REMOVING_COMMANDS.contains(&self.command)
             && self
                 .lines
                 .iter()
@@ -269,7 +269,7 @@ impl<'a> Messages<'a> {
                 .rev()
                 .find(|(other_cause, _)| *other_cause == Some(cause))
         };
-        match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {
+        match CAUSE_PATTERNS.iter().find_map(|(cause, _)| line_of(*cause)) {
             // Quote the first line, which names a file. The last line is only a summary.
             Some((Some(cause @ (Cause::Damaged | Cause::BadParent)), line)) => {
                 let first = self.lines.iter().find(|(other_cause, text)| {

@@ -13,7 +13,7 @@ use crate::problem::{invalid, quoted};
 use crate::volume::ROOTFS;
 
 /// A backup may read this many times the data of its volume, and [`SPARE_BYTES`] more.
-const FACTOR: u64 = 8;
+const MAX_READ_FACTOR: u64 = 8;
 /// The extra bytes that a backup may always read. restic reads this much in about a minute.
 const SPARE_BYTES: u64 = 8 << 30;
 
@@ -50,7 +50,7 @@ pub(super) fn check(
     let stored_size = stored_size.min(disk_bytes.unwrap_or(u64::MAX));
     if apparent_size
         <= stored_size
-            .saturating_mul(FACTOR)
+            .saturating_mul(MAX_READ_FACTOR)
             .saturating_add(SPARE_BYTES)
     {
         return Ok(());

@@ -28,7 +28,7 @@ const NAME_FILE: &str = "host-name.json";
 const OTHER_NAME: &str = "palisade-unlock";
 
 /// The repositories that are in use by requests, each with its lock for writers.
-static OPEN: Mutex<BTreeMap<String, Arc<RwLock<()>>>> = Mutex::new(BTreeMap::new());
+static OPEN_REPOSITORIES: Mutex<BTreeMap<String, Arc<RwLock<()>>>> = Mutex::new(BTreeMap::new());
 
 /// This service's state for the locks of one repository.
 pub(super) struct Locks {
@@ -39,7 +39,7 @@ pub(super) struct Locks {
 
 impl Locks {
     pub(super) fn of(location: &str, home: &Path) -> Result<Self, Problem> {
-        let mut open = records::held(&OPEN);
+        let mut open = records::held(&OPEN_REPOSITORIES);
         let file = home.join(NAME_FILE);
         open.retain(|_, writers| Arc::strong_count(writers) > 1);
         let host_name = match records::read(&file) {
@@ -56,7 +56,7 @@ impl Locks {
         })
     }
 
-    pub(super) fn count_writer(&self) -> RwLockReadGuard<'_, ()> {
+    pub(super) fn register_writer(&self) -> RwLockReadGuard<'_, ()> {
         self.writers.read().unwrap_or_else(PoisonError::into_inner)
     }
 }

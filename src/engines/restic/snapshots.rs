@@ -10,7 +10,7 @@ use serde::Deserialize;
 /// The tag of every backup of a server.
 pub(super) const TAG: &str = "palisade";
 /// The prefix of the tag by which one snapshot marks another as incomplete.
-pub(super) const VOIDS: &str = "incomplete=";
+pub(super) const INCOMPLETE_TAG_PREFIX: &str = "incomplete=";
 /// The prefix of an exclude pattern that matches no file, and carries the manifest. The JSON list
 /// of snapshots includes it, so one call lists all backups. A tag would flood restic's table.
 const MANIFEST_PATTERN: &str = "/palisade-manifest/";
@@ -76,7 +76,7 @@ impl Snapshot {
 
     fn voided(&self) -> Option<&str> {
         self.tags()
-            .find_map(|tag| tag.strip_prefix(VOIDS))
+            .find_map(|tag| tag.strip_prefix(INCOMPLETE_TAG_PREFIX))
             .filter(|id| is_id(id))
     }
 

@@ -15,7 +15,7 @@ const MAX_FORGOTTEN_PER_CALL: usize = 4_096;
 impl Repository<'_> {
     /// Removes these backups, and lists the remaining ones. Creates the repository only if the
     /// server says that there is none.
-    pub(crate) fn tidy(
+    pub(crate) fn prune(
         &self,
         expired: &[RecoveryPointId],
         may_create: bool,

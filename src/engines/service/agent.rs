@@ -53,7 +53,7 @@ pub(super) fn exec(
         code,
         output,
         errors,
-        is_cut,
+        is_truncated: is_cut,
     } = run(
         &agent,
         &command_line,

@@ -86,7 +86,7 @@ impl Service {
             guest::withhold_keys(folder)?;
         }
         session.accept()?;
-        session.cancelling(|context| archive::write(folder, manifest, session, context))
+        session.cancel_on_disconnect(|context| archive::write(folder, manifest, session, context))
     }
 
     /// Writes the manifests, and continues after a failure, so that a lost pool blocks no other.

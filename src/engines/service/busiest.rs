@@ -23,7 +23,7 @@ const MAX_PROCESSES: usize = 131_072;
 const CPU_SAMPLE_TIME: Duration = Duration::from_millis(500);
 const SCAN_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// A list younger than this is reused, so that many callers cost no more than one.
-const LIST_IS_FRESH: Duration = Duration::from_secs(2);
+const MAX_LIST_AGE: Duration = Duration::from_secs(2);
 /// The prefix of a container's topmost cgroup. The container's name follows it.
 const CONTAINER_CGROUP: &str = "/lxc.payload.";
 
@@ -39,7 +39,7 @@ struct Scan {
 
 impl Scan {
     fn is_fresh(&self) -> bool {
-        self.finished.is_some_and(|at| at.elapsed() < LIST_IS_FRESH)
+        self.finished.is_some_and(|at| at.elapsed() < MAX_LIST_AGE)
     }
 }
 

@@ -23,7 +23,7 @@ use crate::records::held;
 /// The timeout for a DNS hook: long enough to wait until the name servers have its record.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a challenge is answered if the host never ends its session.
-const MAX_CHALLENGE_TIME: Duration = Responder::LONGEST;
+const MAX_CHALLENGE_TIME: Duration = Responder::RULES_TIMEOUT;
 const MAX_ANSWERS: usize = Reachability::MAX_NAMES;
 const MAX_ANSWER_BYTES: usize = 512;
 
@@ -177,7 +177,7 @@ fn send_key(session: &Session) -> Result<(), Problem> {
         "-pkeyopt",
         "rsa_keygen_bits:2048",
     ]);
-    let key = session.cancelling(|context| program::run(&mut command, context))?;
+    let key = session.cancel_on_disconnect(|context| program::run(&mut command, context))?;
     session.accept()?;
     session
         .send(Frame::Data(key.into_bytes()))

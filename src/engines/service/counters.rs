@@ -18,7 +18,7 @@ use crate::network::traffic::{self, Traffic};
 /// The minimum time between two measurements of a volume.
 const RECOUNT_AFTER: Duration = Duration::from_secs(15 * 60);
 /// A request starts no further measurement after this time.
-const LONGEST_ROUND: Duration = Duration::from_secs(5);
+const MAX_ROUND_TIME: Duration = Duration::from_secs(5);
 
 /// The lock that is held while volumes are measured.
 #[derive(Default)]
@@ -31,7 +31,7 @@ impl Service {
         let read = |server: &ServerId| {
             let server_dir = self.server_dirs.of(*server);
             let running = guest(&server_dir)
-                .map(|guest| self.of_guest(&server_dir, guest.as_ref(), &links, &traffic));
+                .map(|guest| self.guest_counters(&server_dir, guest.as_ref(), &links, &traffic));
             let volume = self
                 .meters
                 .last_size(*server)
@@ -67,14 +67,14 @@ impl Service {
         due.retain(|(measured_at, _)| measured_at.is_none_or(|at| at.elapsed() >= RECOUNT_AFTER));
         due.sort();
         for (_, server) in due {
-            if began.elapsed() >= LONGEST_ROUND {
+            if began.elapsed() >= MAX_ROUND_TIME {
                 break;
             }
             self.count_size(server);
         }
     }
 
-    fn of_guest(
+    fn guest_counters(
         &self,
         server_dir: &ServerDir,
         guest: &dyn Guest,

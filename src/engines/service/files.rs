@@ -53,7 +53,7 @@ impl Service {
                 return Err(invalid(MACHINES_NOT_SUPPORTED));
             }
             let snapshot = session
-                .cancelling(|context| self.open_snapshot(&pool, (file.server, point), context))?;
+                .cancel_on_disconnect(|context| self.open_snapshot(&pool, (file.server, point), context))?;
             return download::send(&GuestFiles::of_volume(snapshot.path())?, file, session);
         }
         if self.is_machine(file.server)? {
@@ -94,7 +94,7 @@ impl Service {
         if self.pools.get(pool)?.kind().engine() != EngineKind::Lxc {
             return Err(invalid(MACHINES_NOT_SUPPORTED));
         }
-        let draft = session.cancelling(|context| {
+        let draft = session.cancel_on_disconnect(|context| {
             let draft =
                 self.temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
             fetch(draft.path(), path, context).map(|()| draft)
@@ -118,7 +118,7 @@ impl Service {
         let (pool, _) = self.container_volume(file.server)?;
         let epoch = self.epochs.epoch(file.server)?;
         plan::check_target(&self.guest_files(&server_dir)?, file)?;
-        session.cancelling(|context| {
+        session.cancel_on_disconnect(|context| {
             let folder =
                 self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
             let headroom = self.headroom(file.server, &pool).unwrap_or(u64::MAX);

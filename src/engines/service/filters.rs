@@ -15,7 +15,7 @@ use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir};
 use crate::network::filter::access::Access;
 use crate::network::filter::kernel::{self, Kernel};
-use crate::network::filter::reports::Noticed;
+use crate::network::filter::reports::NicsWithCaughtPackets;
 use crate::network::filter::rules::{self, NicId, PortRules, Table};
 use crate::network::filter::settings::Settings;
 use crate::network::filter::{self, PortFiles, visits};
@@ -91,7 +91,7 @@ impl Filters {
         Ok(Starting(self, server_dir.server))
     }
 
-    /// Gives a running server the filter of a definition; see [`Settings::following`].
+    /// Gives a running server the filter of a definition; see [`Settings::updated_for`].
     pub(super) fn follow(
         &self,
         server_dir: &ServerDir,
@@ -101,7 +101,7 @@ impl Filters {
         let state = held(&self.state);
         let files = PortFiles(&server_dir.folder);
         let old = files.settings().unwrap_or_else(|| Settings::of(definition));
-        let new = old.following(definition);
+        let new = old.updated_for(definition);
         let links = netlink::links().failed_to("list the host's interfaces")?;
         // Unplug each port whose VLAN has changed. The caller then attaches every port that has no
         // bridge, which gives it the new VLAN.
@@ -140,7 +140,7 @@ impl Filters {
     }
 
     /// Exempts INVITEs to these URIs from a server's blocked destinations for one minute.
-    pub(super) fn spare(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
+    pub(super) fn exempt_uris(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
         if uris.is_empty() {
             return Ok(());
         }
@@ -172,7 +172,7 @@ impl Filters {
     }
 
     fn reports(&self, isolation: &Isolation) -> std::io::Result<Vec<FilterReport>> {
-        let noticed = Noticed::read(&self.table)?;
+        let noticed = NicsWithCaughtPackets::read(&self.table)?;
         let mut reports = Vec::new();
         if noticed.is_empty() {
             return Ok(reports);

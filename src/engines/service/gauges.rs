@@ -150,7 +150,7 @@ fn connection(
         needed.all(|network| !losses.addresses.contains(&network.addr()))
     });
     // A request that changes the server's addresses holds this lock.
-    if repairer.is_due(losses)
+    if repairer.record_poll(losses)
         && let Some(_lock) = service.locks.try_take(server_dir.server, LockKind::Power)
     {
         network_losses::restore(server_dir, guest.as_ref());

@@ -20,7 +20,7 @@ use crate::images::export::{Import, export};
 use crate::images::{self, Base};
 use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::qemu::iso;
-use crate::stores::{ISO, VolumeStore, copy_snapshot, parts_of};
+use crate::stores::{ISO, VolumeStore, copy_snapshot, split_image_pool};
 use crate::volume::launch::Launch;
 use crate::{guest, records};
 
@@ -176,7 +176,7 @@ impl Service {
     ) -> Result<Draft, Problem> {
         let store = self.pools.get(pool)?;
         // In a shared pool each server has its own Ceph image, which caches nothing for others.
-        let shared_pool = parts_of(pool).map(|(shared_pool, _)| shared_pool);
+        let shared_pool = split_image_pool(pool).map(|(shared_pool, _)| shared_pool);
         let from_image = |folder| Draft {
             folder,
             is_from_image: true,

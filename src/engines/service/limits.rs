@@ -65,7 +65,7 @@ impl Service {
                         continue;
                     };
                     let server_dir = self.server_dirs.of(server);
-                    warn_of(&server_dir, apply(&server_dir));
+                    warn_on_failure(&server_dir, apply(&server_dir));
                 }
                 boots.insert(server, run.id);
             }
@@ -80,7 +80,7 @@ pub(super) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
 }
 
 /// Logs a failure. A limit that the kernel refuses must not keep a telephone system from running.
-pub(super) fn warn_of(server_dir: &ServerDir, result: Result<(), Problem>) {
+pub(super) fn warn_on_failure(server_dir: &ServerDir, result: Result<(), Problem>) {
     if let Err(problem) = result {
         tracing::warn!("vps" = %server_dir.server, "a limit of the server does not apply: {problem}");
     }

@@ -45,7 +45,7 @@ impl Service {
                 expired,
                 may_create,
                 maintenance,
-            } => Ok(match repository.tidy(&expired, may_create, maintenance)? {
+            } => Ok(match repository.prune(&expired, may_create, maintenance)? {
                 (backups, findings) if findings == Default::default() => {
                     EngineResponse::Backups(backups)
                 }
@@ -116,7 +116,7 @@ impl Service {
                 let point = manifest
                     .point
                     .ok_or_else(|| invalid("the manifest names no backup"))?;
-                let draft = session.cancelling(|context| {
+                let draft = session.cancel_on_disconnect(|context| {
                     let repository = Repository::open(access, directory, None, context)?;
                     let backup = self.backup_for(&repository, point, &pool)?;
                     let draft = self
@@ -126,7 +126,7 @@ impl Service {
                 self.send_archive(draft.path(), &manifest, session)
             }
             RepositorySession::StoreState | RepositorySession::AppendState => {
-                session.cancelling(|context| {
+                session.cancel_on_disconnect(|context| {
                     let repository = Repository::open(access, directory, None, context)?;
                     session.accept()?;
                     repository.store_state(

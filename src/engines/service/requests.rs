@@ -328,7 +328,7 @@ impl Service {
         self.attach_for_start(epoch_token, definition)?;
         let guest = match guest(&server_dir) {
             Some(guest) => {
-                limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
+                limits::warn_on_failure(&server_dir, self.change_limits(&server_dir, definition));
                 self.repair(&server_dir, guest.as_ref(), definition)
                     .map(|()| guest)?
             }
@@ -424,7 +424,7 @@ impl Service {
             self.runs.record_start(&server_dir, began);
         }
         let guest = started.map_err(|problem| PortFiles(&server_dir.folder).explain(problem))?;
-        limits::warn_of(&server_dir, limits::apply(&server_dir));
+        limits::warn_on_failure(&server_dir, limits::apply(&server_dir));
         self.server_dirs.update_dhcp(&server_dir);
         if let Err(problem) = health::record_bridges(&server_dir, Some(definition)) {
             tracing::warn!("vps" = %epoch_token.server, "cannot watch a server's port: {problem}");

@@ -38,7 +38,7 @@ pub(super) struct Router {
     kernel: Mutex<Kernel>,
     hooks: Mutex<Hooks>,
     /// Why the table for the routing daemon is not up to date.
-    unannounced: Mutex<Option<Problem>>,
+    announce_problem: Mutex<Option<Problem>>,
 }
 
 impl Router {
@@ -53,7 +53,7 @@ impl Router {
                 server_dirs.directory.join(KEY_FILE),
             )),
             hooks: Mutex::new(Hooks::new(server_dirs.directory.join(folder::HOOKS))),
-            unannounced: Mutex::default(),
+            announce_problem: Mutex::default(),
         }
     }
 
@@ -73,7 +73,7 @@ impl Router {
             .filter(|network| network.is_routed)
             .map(|network| network.range);
         routing
-            .held()
+            .servers_with_address_here()
             .map(|server| server.outside.address.into())
             .chain(routed)
             .collect()
@@ -93,7 +93,7 @@ impl Router {
         let problem = outcome
             .and(self.follow())
             .err()
-            .or_else(|| held(&self.unannounced).clone());
+            .or_else(|| held(&self.announce_problem).clone());
         let problem = problem.or_else(|| held(&self.kernel).problem_with_keys());
         let encryption = held(&self.kernel).encryption();
         let (results, missing_hooks, hook_limits) = {
@@ -192,7 +192,7 @@ impl Service {
                 routing
                     .claims
                     .iter()
-                    .filter_map(|claim| Some((claim, self.end_of(claim)?))),
+                    .filter_map(|claim| Some((claim, self.claim_deadline(claim)?))),
             );
             let routes = valid_claims.iter().filter_map(|(claim, end)| {
                 let bridge = claim.bridge.clone()?;
@@ -211,7 +211,7 @@ impl Service {
             } else {
                 CLAIM_INTERVAL
             };
-            *held(&self.router.unannounced) = problem;
+            *held(&self.router.announce_problem) = problem;
             held(&self.router.hooks).follow(
                 &routing,
                 &Vec::from_iter(valid_claims.into_iter().map(|(claim, _)| claim)),
@@ -222,7 +222,7 @@ impl Service {
 
     /// The time until which a claim's running server may be on the network; `None` if no server
     /// may.
-    fn end_of(&self, claim: &Claim) -> Option<Duration> {
+    fn claim_deadline(&self, claim: &Claim) -> Option<Duration> {
         let running = claim
             .servers
             .iter()

@@ -13,24 +13,24 @@ use super::session::Session;
 use crate::console;
 use crate::engine::ServerDir;
 use crate::problem::IoContext;
-use crate::qemu::serial::Line;
+use crate::qemu::serial::SerialSession;
 
 /// Ctrl-], the key that ends the session.
 const ESCAPE: u8 = 0x1d;
 const GREETING: &[u8] =
     b"This is the serial console. Press Enter for a prompt, and Ctrl-] to leave.\r\n";
 /// After its input has ended, a session continues until the machine has been silent for this long.
-const SILENCE: Duration = Duration::from_secs(2);
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a write waits for a guest that reads nothing. The session ends then.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Problem> {
-    let line = Line::open(server_dir)?;
+    let line = SerialSession::open(server_dir)?;
     line.socket
         .set_write_timeout(Some(WRITE_TIMEOUT))
         .failed_to("open the serial console")?;
     line.socket
-        .set_read_timeout(Some(SILENCE))
+        .set_read_timeout(Some(SILENCE_TIMEOUT))
         .failed_to("open the serial console")?;
     session.accept()?;
     session

@@ -172,7 +172,7 @@ impl Session {
     }
 
     /// Runs `work` with a context that is cancelled when the connection is cut.
-    pub(crate) fn cancelling<T>(
+    pub(crate) fn cancel_on_disconnect<T>(
         &self,
         work: impl FnOnce(&CallContext) -> Result<T, Problem>,
     ) -> Result<T, Problem> {

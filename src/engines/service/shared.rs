@@ -20,13 +20,13 @@ use crate::context::CallContext;
 use crate::engine::ServerDir;
 use crate::process::wait_for;
 use crate::records::held;
-use crate::stores::{EndGuest, SharedPool, manifests, parts_of};
+use crate::stores::{EndGuest, SharedPool, manifests, split_image_pool};
 use crate::volume::UEFI_VARIABLES;
 use crate::{files, records};
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a killed server may take to exit before its writes to a full Ceph are aborted.
-const ENDS_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Above this number, all waiting manifests are dropped. The host resends those that still exist.
 const MAX_WAITING_MANIFESTS: usize = 16_384;
 
@@ -117,7 +117,7 @@ impl Service {
         epoch_token: EpochToken,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
-        let Some((pool, _)) = parts_of(&definition.pool) else {
+        let Some((pool, _)) = split_image_pool(&definition.pool) else {
             return Ok(());
         };
         let engine = definition.engine;
@@ -148,7 +148,7 @@ impl Service {
                 .filter(|(_, pool)| pool.is_mounted(server))
             {
                 scope.spawn(move || {
-                    wait_for(grace + ENDS_WITHIN, || guest(server_dir).is_none())
+                    wait_for(grace + EXIT_TIMEOUT, || guest(server_dir).is_none())
                         || pool.drop_if_full(server)
                 });
             }

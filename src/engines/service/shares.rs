@@ -15,7 +15,7 @@ use crate::context::CallContext;
 use crate::limits::Limits;
 use crate::records::held;
 use crate::stores::shares::{self, Claim, Quota};
-use crate::stores::{VolumeStore, parts_of};
+use crate::stores::{VolumeStore, split_image_pool};
 
 /// How soon a pool is measured again after a quota has changed, since a server is writing.
 const BUSY_INTERVAL: Duration = Duration::from_millis(200);
@@ -54,7 +54,7 @@ impl Service {
                 self.pools.open_names()
             };
             held(&self.shares.0).retain(|pool, _| {
-                parts_of(pool).is_some() != watches_images || pools.contains(pool)
+                split_image_pool(pool).is_some() != watches_images || pools.contains(pool)
             });
             for pool in pools {
                 let next = held(&self.shares.of(&pool)).next;
@@ -93,7 +93,7 @@ impl Service {
         store: &dyn VolumeStore,
         promised_bytes: &mut u64,
     ) -> Result<bool, Problem> {
-        let server_dirs = parts_of(pool).map_or_else(
+        let server_dirs = split_image_pool(pool).map_or_else(
             || self.server_dirs.all(),
             |(_, server)| vec![self.server_dirs.of(server)],
         );

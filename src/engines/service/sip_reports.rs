@@ -54,7 +54,7 @@ struct Relay {
     to_host: SyncSender<Frame>,
     buffer: Vec<u8>,
     /// The runs that send no reports, each with the time at which it is checked again.
-    mute: BTreeMap<ServerId, (u32, Instant)>,
+    silent_runs: BTreeMap<ServerId, (u32, Instant)>,
 }
 
 impl Service {
@@ -73,7 +73,7 @@ impl Service {
                 listeners: BTreeMap::new(),
                 to_host,
                 buffer,
-                mute: BTreeMap::new(),
+                silent_runs: BTreeMap::new(),
             }
             .run(self, session)
         })
@@ -112,19 +112,19 @@ impl Relay {
     /// Listens in the containers that have no listener yet, and sends the reminders that are due.
     fn scan(&mut self, service: &Service, now: Instant) {
         let runs = service.runs.live();
-        self.mute.retain(|server, (id, until)| {
+        self.silent_runs.retain(|server, (id, until)| {
             now < *until && runs.get(server).is_some_and(|run| run.id == *id)
         });
         for server_dir in service.server_dirs.all() {
             if self.listeners.contains_key(&server_dir.server)
-                || self.mute.contains_key(&server_dir.server)
+                || self.silent_runs.contains_key(&server_dir.server)
             {
                 continue;
             }
             let sends_no_reports =
                 |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&server_dir);
             if let Some(run) = runs.get(&server_dir.server).filter(sends_no_reports) {
-                self.mute
+                self.silent_runs
                     .insert(server_dir.server, (run.id, now + REMINDER_INTERVAL));
             } else if !is_test_boot(&server_dir)
                 && let Some(report_socket) = ReportSocket::open(&server_dir)

@@ -142,7 +142,7 @@ impl Service {
                 (Some(at), _) => at + OUTSIDE_TIMEOUT <= waited,
                 (None, Some(deadline)) => {
                     deadline.note(process.as_ref().is_some_and(Process::is_any_thread_active));
-                    deadline.is_over(waited, || guest.processor_time())?
+                    deadline.advance_and_check(waited, || guest.processor_time())?
                 }
                 (None, None) => boot_limit <= waited,
             };
@@ -159,7 +159,7 @@ impl Service {
                     Vec::from_iter(definition.addresses().map(|config| config.address));
                 let names = NicNames::read(&server_dir.folder);
                 if repairer
-                    .is_due(Losses::of(init.id(), &assigned_addresses, &names).unwrap_or_default())
+                    .record_poll(Losses::of(init.id(), &assigned_addresses, &names).unwrap_or_default())
                 {
                     network_losses::restore(server_dir, guest);
                     // The copy can answer from outside only from now on, so restart that timer.
@@ -215,7 +215,7 @@ impl BootDeadline {
 
     /// Whether to stop waiting. A guest whose CPU time cannot be read counts as still booting.
     /// Fails if the host has starved the guest for too long, since its silence then says nothing.
-    fn is_over(
+    fn advance_and_check(
         &mut self,
         waited: Duration,
         cpu_time: impl FnOnce() -> Option<Duration>,
@@ -286,7 +286,7 @@ mod tests {
         let poll = |second| {
             let (is_active, used) = guest(second);
             deadline.note(is_active);
-            match deadline.is_over(Duration::from_secs(second), || {
+            match deadline.advance_and_check(Duration::from_secs(second), || {
                 Some(Duration::from_millis(used))
             }) {
                 Ok(is_over) => is_over.then_some(Ok(second)),

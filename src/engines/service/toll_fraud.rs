@@ -53,7 +53,7 @@ impl Service {
             .ok_or_else(|| missing("the server does not run"))?;
         let server_dir = self.server_dirs.of(server);
         let mut outcome = notify_carriers(&server_dir, definition, for_carriers)
-            .and(self.filters.spare(&server_dir, spared));
+            .and(self.filters.exempt_uris(&server_dir, spared));
         let is_own = |request: &&EndingRequest| {
             definition
                 .addresses()

@@ -13,7 +13,7 @@ use super::{Service, clean_up, guest};
 use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::records;
-use crate::stores::{VolumeStore, manifests, parts_of};
+use crate::stores::{VolumeStore, manifests, split_image_pool};
 
 /// A pool's store, and the folder of a volume in it.
 type Volume = (Arc<dyn VolumeStore>, PathBuf);
@@ -32,7 +32,7 @@ impl Service {
             .pools()
             .into_iter()
             .map(|pool| (self.pools.get(&pool), pool));
-        let recorded = recorded.filter(|(store, pool)| store.is_ok() || parts_of(pool).is_some());
+        let recorded = recorded.filter(|(store, pool)| store.is_ok() || split_image_pool(pool).is_some());
         let others = std::iter::once_with(|| self.pools.usable())
             .flatten()
             .map(|(pool, store)| (Ok(store), pool));
@@ -88,7 +88,7 @@ impl Service {
     }
 
     fn wipe_in(&self, pool: &str, server: ServerId) -> Result<(), Problem> {
-        if let Some((shared, _)) = parts_of(pool) {
+        if let Some((shared, _)) = split_image_pool(pool) {
             let shared = self.pools.shared(shared)?;
             if shared
                 .remove_if_empty(server, true)

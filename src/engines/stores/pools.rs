@@ -176,7 +176,7 @@ impl Pools {
 
     /// The store of the pool with this name, which is opened if necessary.
     pub fn get(&self, name: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
-        if let Some((pool, server)) = shared::parts_of(name) {
+        if let Some((pool, server)) = shared::split_image_pool(name) {
             return self.shared(pool)?.store(server);
         }
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);

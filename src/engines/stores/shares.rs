@@ -51,7 +51,7 @@ pub struct Claim {
 
 impl Claim {
     /// The largest headroom that the server may have.
-    fn wanted(&self) -> u64 {
+    fn max_headroom(&self) -> u64 {
         self.disk_bytes
             .map_or(u64::MAX, |disk| disk.saturating_sub(self.quota.used_bytes))
     }
@@ -64,9 +64,9 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
     let change = |(claim, headroom): (&Claim, u64)| {
         // `headrooms` holds an eighth back, which covers this tolerance.
         let tolerance = (headroom.saturating_sub(margin) / 8).max(MIN_CHANGE_BYTES);
-        let is_close = |current: u64| match headroom == claim.wanted() {
+        let is_close = |current: u64| match headroom == claim.max_headroom() {
             true => current == headroom,
-            false => current <= claim.wanted() && current.abs_diff(headroom) <= tolerance,
+            false => current <= claim.max_headroom() && current.abs_diff(headroom) <= tolerance,
         };
         let is_unchanged = claim.quota.headroom().is_some_and(is_close) && !claim.quota.is_uneven;
         (!is_unchanged).then_some((
@@ -90,8 +90,8 @@ pub fn promised_bytes(pool: Capacity, claims: &[Claim]) -> u64 {
         .fold(pool.reserve_bytes(), u64::saturating_add);
     let margin = pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64;
     let promise = |claim: &Claim| match claim.disk_bytes {
-        Some(_) if sizes <= pool.total_bytes => claim.wanted(),
-        Some(_) | None => margin.min(claim.wanted()),
+        Some(_) if sizes <= pool.total_bytes => claim.max_headroom(),
+        Some(_) | None => margin.min(claim.max_headroom()),
     };
     claims.iter().map(promise).sum()
 }
@@ -100,7 +100,7 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     let unwritten: u64 = claims.iter().map(|claim| claim.quota.unwritten_bytes).sum();
     let free = pool.free_bytes.saturating_sub(unwritten);
     let reserve = pool.reserve_bytes();
-    let full_margin = |claim: &Claim| margin.min(claim.wanted());
+    let full_margin = |claim: &Claim| margin.min(claim.max_headroom());
     let remaining_margin = |claim: &Claim| {
         claim
             .quota
@@ -134,9 +134,9 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     // Servers with a disk of a fixed size were promised that size, so they get most of the rest.
     let rest = unassigned(&shares) / 8 * 7;
     let unused = divide(&mut shares, rest / 4 * 3, |claim| {
-        claim.disk_bytes.map_or(0, |_| claim.wanted())
+        claim.disk_bytes.map_or(0, |_| claim.max_headroom())
     });
-    divide(&mut shares, rest / 4 + unused, Claim::wanted);
+    divide(&mut shares, rest / 4 + unused, Claim::max_headroom);
     shares.into_iter().map(|(_, share)| share).collect()
 }
 

@@ -669,7 +669,7 @@ impl VolumeStore for Zfs {
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
         self.with_datasets(server, |datasets| {
             Ok(datasets
-                .marks
+                .zfs_snapshots
                 .iter()
                 .filter_map(ZfsSnapshot::snapshot)
                 .collect())
@@ -701,7 +701,7 @@ impl VolumeStore for Zfs {
                 .find_point(point)
                 .ok_or_else(|| no_snapshot(point))?;
             let earlier = datasets
-                .marks
+                .zfs_snapshots
                 .iter()
                 .rev()
                 .skip_while(|zfs_snapshot| zfs_snapshot.name != wanted.name)

@@ -29,7 +29,7 @@ const CANCEL_CHECK_INTERVAL: Timespec = Timespec {
 
 /// The state that the engine service needs for its side of one transfer, as source or target.
 pub(super) struct TransferContext<'a> {
-    pub(super) line: &'a HostConnection,
+    pub(super) connection: &'a HostConnection,
     pub(super) request: &'a TransferRequest,
     pub(super) store: &'a dyn VolumeStore,
     pub(super) context: &'a CallContext,
@@ -97,7 +97,7 @@ pub(crate) fn serve(
         // ever.
         let _shutdown_guard = ShutdownOnDrop(&connection.socket);
         let transfer = TransferContext {
-            line: &connection,
+            connection: &connection,
             request,
             store: &*store,
             context: &context,

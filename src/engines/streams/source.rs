@@ -12,15 +12,15 @@ use crate::stores::{StreamHeader, no_snapshot};
 
 pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
     let (header, plan) = plan(transfer)?;
-    transfer.line.send_message(&Message::Plan(plan))?;
+    transfer.connection.send_message(&Message::Plan(plan))?;
     if header.base == Some(header.snapshot) {
         return Ok(());
     }
-    let Message::Resume(offset, hash) = transfer.line.read_message()? else {
+    let Message::Resume(offset, hash) = transfer.connection.read_message()? else {
         return Err(frame::unexpected_message());
     };
     if offset == 0 || !send_stream(transfer, &header, Some((offset, hash)))? {
-        transfer.line.send_message(&Message::Start(0))?;
+        transfer.connection.send_message(&Message::Start(0))?;
         send_stream(transfer, &header, None)?;
     }
     Ok(())
@@ -36,7 +36,7 @@ fn plan(transfer: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
         .into_iter()
         .find(|snapshot| snapshot.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
-    let Message::Inventory(kind, inventory) = transfer.line.read_message()? else {
+    let Message::Inventory(kind, inventory) = transfer.connection.read_message()? else {
         return Err(frame::unexpected_message());
     };
     let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
@@ -109,7 +109,7 @@ fn send_stream(
     prefix: Option<(u64, Hash)>,
 ) -> io::Result<bool> {
     let mut out = OutgoingStream {
-        part: transfer,
+        transfer,
         hasher: blake3::Hasher::new(),
         prefix,
         differs: false,
@@ -122,7 +122,7 @@ fn send_stream(
         .and_then(|()| transfer.check())
         .map_err(io::Error::other)?;
     transfer
-        .line
+        .connection
         .send_message(&Message::End(
             out.hasher.count(),
             out.hasher.finalize().into(),
@@ -131,7 +131,7 @@ fn send_stream(
 }
 
 struct OutgoingStream<'a> {
-    part: &'a TransferContext<'a>,
+    transfer: &'a TransferContext<'a>,
     hasher: blake3::Hasher,
     /// The length and hash of the bytes that the target already has; `None` once they are skipped.
     prefix: Option<(u64, Hash)>,
@@ -151,15 +151,15 @@ impl Write for OutgoingStream<'_> {
         self.hasher.update(chunk);
         match self.prefix {
             None => self
-                .part
-                .line
+                .transfer
+                .connection
                 .send_data(chunk, self.hasher.finalize().into())?,
             Some((length, _)) if self.hasher.count() < length => {
-                self.part.context.report(self.hasher.count(), None)
+                self.transfer.context.report(self.hasher.count(), None)
             }
             Some((length, hash)) if self.hasher.finalize() == hash => {
                 self.prefix = None;
-                self.part.line.send_message(&Message::Start(length))?;
+                self.transfer.connection.send_message(&Message::Start(length))?;
             }
             Some(_) => {
                 self.differs = true;

@@ -44,14 +44,14 @@ pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
     if transfer.store.inbox().needs_full_stream(server, point) {
         present.retain(|snapshot| snapshot.point == point);
     }
-    transfer.line.send_message(&Message::Inventory(
+    transfer.connection.send_message(&Message::Inventory(
         transfer.store.kind(),
         present
             .iter()
             .map(|snapshot| (snapshot.point, snapshot.guid))
             .collect(),
     ))?;
-    let Message::Plan(plan) = transfer.line.read_message()? else {
+    let Message::Plan(plan) = transfer.connection.read_message()? else {
         return Err(frame::unexpected_message());
     };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
@@ -88,7 +88,7 @@ pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
             // has its answer.
             let _open_spool = File::open(&spool);
             let _ = fs::remove_file(spool);
-            result.and_then(|()| transfer.line.send_message(&Message::Committed))
+            result.and_then(|()| transfer.connection.send_message(&Message::Committed))
         }
     }
 }
@@ -121,10 +121,10 @@ fn receive_stream(
         transfer.context.report(hasher.count(), None);
     }
     transfer
-        .line
+        .connection
         .send_message(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
     let start = transfer
-        .line
+        .connection
         .read_message()
         .inspect_err(|error| cancel_if_disconnected(transfer, error))?;
     if start == Message::Start(0) {
@@ -138,7 +138,7 @@ fn receive_stream(
         && header.base.is_some()
         && plan.estimate <= MAX_UNSPOOLED_BYTES;
     let mut incoming = IncomingStream {
-        part: transfer,
+        transfer,
         spool,
         pool,
         to_replay: hasher.count(),
@@ -147,7 +147,7 @@ fn receive_stream(
         fetched: (0, Duration::ZERO),
         hasher,
         chunk: Vec::new(),
-        taken: 0,
+        consumed: 0,
         acked: None,
         has_ended: false,
     };
@@ -217,7 +217,7 @@ fn is_fast(fetched: Fetched) -> bool {
 
 /// The stream as the store reads it: first the spool, then the connection.
 struct IncomingStream<'a> {
-    part: &'a TransferContext<'a>,
+    transfer: &'a TransferContext<'a>,
     /// The file that saves received bytes for a retry. It needs no sync, since the next attempt
     /// compares its hash with the source's.
     spool: File,
@@ -231,7 +231,7 @@ struct IncomingStream<'a> {
     fetched: (u64, Duration),
     hasher: blake3::Hasher,
     chunk: Vec<u8>,
-    taken: usize,
+    consumed: usize,
     acked: Option<(u64, Instant)>,
     has_ended: bool,
 }
@@ -242,7 +242,7 @@ impl IncomingStream<'_> {
             .resize(self.to_replay.min(CHUNK_BYTES as u64) as usize, 0);
         self.spool.read_exact(&mut self.chunk)?;
         self.to_replay -= self.chunk.len() as u64;
-        self.part
+        self.transfer
             .context
             .report(self.hasher.count() - self.to_replay, None);
         Ok(())
@@ -250,8 +250,8 @@ impl IncomingStream<'_> {
 
     fn ack(&mut self) -> io::Result<()> {
         self.acked = Some((self.hasher.count(), Instant::now()));
-        self.part
-            .line
+        self.transfer
+            .connection
             .send_message(&Message::Ack(self.hasher.count()))
     }
 
@@ -267,7 +267,7 @@ impl IncomingStream<'_> {
             self.ack()?;
         }
         let read_started = Instant::now();
-        let frame = self.part.line.read(&mut self.chunk)?;
+        let frame = self.transfer.connection.read(&mut self.chunk)?;
         self.fetched = (
             self.fetched.0 + self.chunk.len() as u64,
             self.fetched.1 + read_started.elapsed(),
@@ -299,12 +299,12 @@ impl IncomingStream<'_> {
 
 impl BufRead for IncomingStream<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.chunk.len() <= self.taken && !self.has_ended {
-            self.taken = 0;
+        while self.chunk.len() <= self.consumed && !self.has_ended {
+            self.consumed = 0;
             let result = match self.to_replay {
                 0 => self
                     .fetch()
-                    .inspect_err(|error| cancel_if_disconnected(self.part, error)),
+                    .inspect_err(|error| cancel_if_disconnected(self.transfer, error)),
                 _ => self.replay(),
             };
             // The error is wrapped in a `Problem`, so that no store mistakes it for the end of the
@@ -314,11 +314,11 @@ impl BufRead for IncomingStream<'_> {
                 .map_err(failed("read the stream"))
                 .map_err(io::Error::other)?;
         }
-        Ok(self.chunk.get(self.taken..).unwrap_or_default())
+        Ok(self.chunk.get(self.consumed..).unwrap_or_default())
     }
 
     fn consume(&mut self, count: usize) {
-        self.taken += count;
+        self.consumed += count;
     }
 }
 
@@ -339,7 +339,7 @@ impl Incoming for IncomingStream<'_> {
         {
             return Err(bad_stream("it goes on after its snapshot"));
         }
-        self.part.check()
+        self.transfer.check()
     }
 }
 

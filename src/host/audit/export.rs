@@ -41,7 +41,7 @@ pub fn export<D: Disk + Clone>(
         LogView::open(disk, data).with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(disk, data, &view)?;
     let summary = LogSummary::of(&log)?;
-    let mut file = File::new(&log, &summary, options, Audience::Administrator, out);
+    let mut file = ExportWriter::new(&log, &summary, options, Audience::Administrator, out);
     file.chapters(ONE_CLASS, |file, seal| {
         file.class(ChapterReader::open(disk, data, seal)?)
     })?;
@@ -57,7 +57,7 @@ pub fn prove<D: Disk>(
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
     let options = range(log, query);
-    let mut file = File::new(log, summary, options, query.filter.audience, out);
+    let mut file = ExportWriter::new(log, summary, options, query.filter.audience, out);
     let mut values = options.first_values();
     file.chapters(WITH_RECORDS, |file, seal| {
         file.records(&Span::of(seal), &mut values)
@@ -117,7 +117,7 @@ fn range(log: &impl Log, query: &Query) -> ExportOptions {
     }
 }
 
-struct File<'a, D: Disk, W> {
+struct ExportWriter<'a, D: Disk, W> {
     log: &'a StoredLog<'a, D>,
     summary: &'a LogSummary,
     wanted: ExportOptions,
@@ -127,7 +127,7 @@ struct File<'a, D: Disk, W> {
     totals: Exported,
 }
 
-impl<'a, D: Disk, W: Write> File<'a, D, W> {
+impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
     fn new(
         log: &'a StoredLog<'a, D>,
         summary: &'a LogSummary,

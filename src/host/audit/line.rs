@@ -19,7 +19,7 @@ pub(super) const ONE_CLASS: u32 = 1;
 /// The number of the export format that has audit records.
 pub(super) const WITH_RECORDS: u32 = 2;
 /// The length in bytes of an erasable event's salt.
-const SALT: usize = 16;
+const SALT_BYTES: usize = 16;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
@@ -215,7 +215,7 @@ impl EventLine {
     ) -> anyhow::Result<Self> {
         // The salt is zeroed, since with it a reader could test guesses of the text against the
         // hash.
-        let mut payload = vec![0; if part.class.is_erasable() { SALT } else { 0 }];
+        let mut payload = vec![0; if part.class.is_erasable() { SALT_BYTES } else { 0 }];
         payload.extend(codec::encode(visible)?);
         Ok(Self {
             schema: visible.schema(),
@@ -233,7 +233,7 @@ impl EventLine {
     /// Marks the line of an expiring event as not sealed, and removes the salt from its payload, as
     /// if it were stored in the class of its kind.
     pub(super) fn unproven(self) -> Self {
-        let unsalted = self.payload.get(2 * SALT..).unwrap_or_default().to_owned();
+        let unsalted = self.payload.get(2 * SALT_BYTES..).unwrap_or_default().to_owned();
         Self {
             payload: unsalted,
             sealed: Some(false),
@@ -249,7 +249,7 @@ impl EventLine {
         let kind = Kind::from_code(u16::from_le_bytes([k0, k1]))?;
         let schema = u16::from_le_bytes([s0, s1]);
         let class = Class::from_code(class)?;
-        let salt = if class.is_erasable() { SALT } else { 0 };
+        let salt = if class.is_erasable() { SALT_BYTES } else { 0 };
         let event = codec::decode(kind, schema, payload.get(salt..)?).ok()?;
         let line = Self {
             index: 0,

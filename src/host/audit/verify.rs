@@ -177,7 +177,7 @@ struct Reader<'a> {
     last: Option<(u64, u16)>,
     /// A cluster that ended before this chapter, until the chapter's event of that recovery is
     /// found.
-    passed: Option<ClusterId>,
+    previous_cluster: Option<ClusterId>,
     is_erased: bool,
     is_ended: bool,
     verified: Verified,
@@ -193,7 +193,7 @@ impl<'a> Reader<'a> {
             entries: None,
             digest: Some(LineDigest::new()),
             last: None,
-            passed: None,
+            previous_cluster: None,
             is_erased: false,
             is_ended: false,
             verified: Verified::default(),
@@ -331,10 +331,10 @@ impl<'a> Reader<'a> {
             return Err("the seal has another hash or number");
         }
         let before = self.seal.as_ref().map(|before| before.cluster);
-        self.passed = before.filter(|before| *before != seal.cluster);
+        self.previous_cluster = before.filter(|before| *before != seal.cluster);
         self.verified
             .earlier
-            .extend(self.passed.iter().map(ToString::to_string));
+            .extend(self.previous_cluster.iter().map(ToString::to_string));
         self.verified.chapters += 1;
         self.verified.seals.push(hash.to_owned());
         self.verified.sealed = seal.last.index.get();
@@ -358,7 +358,7 @@ impl<'a> Reader<'a> {
                 Err("events of a chapter out of range")
             };
         };
-        if options.class == Kind::ClusterForced.class() && self.passed.is_some() {
+        if options.class == Kind::ClusterForced.class() && self.previous_cluster.is_some() {
             return Err("another cluster begins before this chapter, without a forced recovery");
         }
         let is_sealed = |(class, tree): (&Class, &Tree)| {
@@ -426,7 +426,7 @@ impl<'a> Reader<'a> {
             }
         }
         if let Event::Membership(MembershipEvent::ClusterForced(forced)) = &event {
-            self.passed.take_if(|previous| *previous == forced.previous);
+            self.previous_cluster.take_if(|previous| *previous == forced.previous);
         }
         self.last = Some(position);
         self.entries.as_mut().map_or(Ok(()), |entries| {

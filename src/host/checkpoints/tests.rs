@@ -48,7 +48,7 @@ fn folded(blocks: u32) -> Folded {
     folded
 }
 
-fn same(one: &Folded, other: &Folded) -> bool {
+fn have_same_state(one: &Folded, other: &Folded) -> bool {
     projections::state_hash(&one.model, &one.views)
         == projections::state_hash(&other.model, &other.views)
 }
@@ -63,7 +63,7 @@ fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
         checkpoints.save(state).expect("it is written");
         drop(checkpoints);
         let (_, restored) = Checkpoints::open(&data.0);
-        assert!(same(&restored, state));
+        assert!(have_same_state(&restored, state));
     }
 }
 
@@ -79,7 +79,7 @@ fn a_lock_that_is_held_for_a_moment_is_retried() {
         drop(open_checkpoints);
     });
     opening.recv().expect("it is about to be closed");
-    assert!(same(&Checkpoints::open(&data.0).1, &state));
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &state));
     holder.join().expect("it is closed");
 }
 
@@ -96,7 +96,7 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     };
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
-    assert!(same(&Checkpoints::open(&data.0).1, &Folded::default()));
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &Folded::default()));
     save();
     let length = fs::metadata(path.join("db")).expect("sled's file").len();
     fs::write(
@@ -104,12 +104,12 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
         vec![0x5a; usize::try_from(length).expect("a small file")],
     )
     .expect("it is damaged");
-    assert!(same(&Checkpoints::open(&data.0).1, &Folded::default()));
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &Folded::default()));
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
     fs::write(&path, b"a file").expect("a file stands there");
     let (mut checkpoints, restored) = Checkpoints::open(&data.0);
-    assert!(same(&restored, &Folded::default()));
+    assert!(have_same_state(&restored, &Folded::default()));
     checkpoints.save(&state).expect("it is written");
 }
 
@@ -121,9 +121,9 @@ fn a_start_that_died_while_opening_is_not_repeated() {
         .0
         .save(&state)
         .expect("it is written");
-    fs::write(data.0.join(MARK), b"").expect("the mark stands");
-    assert!(same(&Checkpoints::open(&data.0).1, &Folded::default()));
-    assert!(!data.0.join(MARK).exists());
+    fs::write(data.0.join(OPENING_MARKER), b"").expect("the mark stands");
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &Folded::default()));
+    assert!(!data.0.join(OPENING_MARKER).exists());
 }
 
 #[test]
@@ -133,15 +133,15 @@ fn a_new_directory_holds_nothing_of_the_old_one() {
     checkpoints.save(&folded(2_000)).expect("it is written");
     assert!(contains_block(&data.0, 1_500));
     // Simulate the leftover of an interrupted attempt.
-    fs::create_dir(data.0.join(MAKING)).expect("a directory");
-    fs::write(data.0.join(MAKING).join("db"), b"half").expect("a file");
+    fs::create_dir(data.0.join(NEW_DIRECTORY)).expect("a directory");
+    fs::write(data.0.join(NEW_DIRECTORY).join("db"), b"half").expect("a file");
     checkpoints.save(&folded(3)).expect("it is written");
-    assert!(same(&checkpoints.read(&[]), &folded(3)));
+    assert!(have_same_state(&checkpoints.read(&[]), &folded(3)));
     assert!(!contains_block(&data.0, 1_500));
-    assert!(!data.0.join(DISCARDED).exists() && !data.0.join(MAKING).exists());
+    assert!(!data.0.join(DISCARDED_DIRECTORY).exists() && !data.0.join(NEW_DIRECTORY).exists());
     checkpoints.save(&folded(4)).expect("the new one is open");
     drop(checkpoints);
-    assert!(same(&Checkpoints::open(&data.0).1, &folded(4)));
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &folded(4)));
 }
 
 /// Folds entries of a thousand attacks each. Each attack's line contains the number of its entry.
@@ -226,9 +226,9 @@ fn most_attacks_are_written_once_and_read_again() {
         (part_files(&data.0).len(), Some(modified_at(first))),
         (2, at)
     );
-    assert!(same(&checkpoints.read(&folded.views.parts()), &folded));
+    assert!(have_same_state(&checkpoints.read(&folded.views.parts()), &folded));
     drop(checkpoints);
-    assert!(same(&Checkpoints::open(&data.0).1, &folded));
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &folded));
     fs::write(first, b"damaged").expect("it is damaged");
     let (mut checkpoints, restored) = Checkpoints::open(&data.0);
     assert_eq!(
@@ -239,7 +239,7 @@ fn most_attacks_are_written_once_and_read_again() {
     checkpoints.save(&folded).expect("it is written");
     drop(checkpoints);
     assert!(
-        same(&Checkpoints::open(&data.0).1, &folded),
+        have_same_state(&Checkpoints::open(&data.0).1, &folded),
         "damaged parts are written again"
     );
 }
@@ -260,7 +260,7 @@ fn erased_attacks_are_in_no_file() {
     checkpoints.save(&folded).expect("it is written");
     assert!(!contains_text(&data.0, "canary 20;") && contains_text(&data.0, "canary 60;"));
     drop(checkpoints);
-    assert!(same(&Checkpoints::open(&data.0).1, &folded));
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &folded));
 }
 
 /// Whether any file below the directory contains this text.

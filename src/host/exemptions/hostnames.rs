@@ -58,7 +58,7 @@ impl Names {
     }
 
     /// Stores an answer. Returns false, and keeps the previous answer, if it has no usable address.
-    pub(crate) fn answered(
+    pub(crate) fn record_answer(
         &mut self,
         name: &str,
         addresses: impl Iterator<Item = IpAddr>,
@@ -115,7 +115,7 @@ mod tests {
         addresses.into_iter()
     }
 
-    fn held(names: &Names, now: Timestamp) -> Vec<String> {
+    fn valid_addresses(names: &Names, now: Timestamp) -> Vec<String> {
         names
             .addresses(now)
             .map(|(address, name)| format!("{name} {address}"))
@@ -125,49 +125,49 @@ mod tests {
     #[test]
     fn the_last_good_answer_holds_for_a_day() {
         let mut names = Names::default();
-        assert!(names.answered(NAME, addresses(&["192.0.2.1", "2001:db8::1"]), at(0)));
-        assert!(names.answered(NAME, addresses(&["192.0.2.2"]), at(60)));
+        assert!(names.record_answer(NAME, addresses(&["192.0.2.1", "2001:db8::1"]), at(0)));
+        assert!(names.record_answer(NAME, addresses(&["192.0.2.2"]), at(60)));
         for no_answer in [&[][..], &["0.0.0.0", "::"], &["127.0.0.1"], &["224.0.0.1"]] {
             assert!(
-                !names.answered(NAME, addresses(no_answer), at(120)),
+                !names.record_answer(NAME, addresses(no_answer), at(120)),
                 "{no_answer:?}"
             );
         }
         assert_eq!(
-            held(&names, at(60 + 86_399)),
+            valid_addresses(&names, at(60 + 86_399)),
             ["trunk.example.net 192.0.2.2"]
         );
-        assert_eq!(held(&names, at(60 + 86_400)), [""; 0]);
+        assert_eq!(valid_addresses(&names, at(60 + 86_400)), [""; 0]);
         // Setting the clock back does not expire an answer.
-        assert_eq!(held(&names, at(0)).len(), 1);
+        assert_eq!(valid_addresses(&names, at(0)).len(), 1);
     }
 
     #[test]
     fn what_was_known_outlives_a_restart_for_names_that_are_still_named() {
         let mut names = Names::default();
-        names.answered(
+        names.record_answer(
             NAME,
             addresses(&["192.0.2.1", "::ffff:192.0.2.7", "2001:db8::1"]),
             at(0),
         );
-        names.answered("gone.example.net", addresses(&["192.0.2.9"]), at(0));
+        names.record_answer("gone.example.net", addresses(&["192.0.2.9"]), at(0));
         let written = format!(
             "{}{NAME}\nnonsense\n{NAME} x 192.0.2.8\n{NAME} 7 nobody\n",
             names.write()
         );
         let read = Names::read(&written, &BTreeSet::from([NAME.to_owned()]));
         assert_eq!(
-            held(&read, at(10)),
+            valid_addresses(&read, at(10)),
             ["192.0.2.1", "192.0.2.7", "2001:db8::1"].map(|text| format!("{NAME} {text}"))
         );
-        assert_eq!(held(&read, at(86_400)), [""; 0]);
+        assert_eq!(valid_addresses(&read, at(86_400)), [""; 0]);
     }
 
     #[test]
     fn no_more_addresses_are_taken_than_a_pool_has() {
         let mut names = Names::default();
         let many = (0..1_000_u32).map(|number| IpAddr::V4((0xc633_6400 + number).into()));
-        assert!(names.answered(NAME, many, at(0)));
-        assert_eq!(held(&names, at(0)).len(), MAX_ADDRESSES);
+        assert!(names.record_answer(NAME, many, at(0)));
+        assert_eq!(valid_addresses(&names, at(0)).len(), MAX_ADDRESSES);
     }
 }

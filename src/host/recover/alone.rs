@@ -45,18 +45,18 @@ use node::{SealOrder, panic_open, seal};
 use plumbing::whole_file::{self, Draft};
 
 use super::replayed::{self, ReplayedLog};
-use super::{RecoverError, Refusal, beside};
+use super::{RecoverError, Refusal, with_suffix};
 use crate::runtime::storage::data_dir::{DataDirectory, INCARNATION, METRICS_TOKEN};
 use crate::shared_files;
 
 /// Suffix of an unfinished data directory. The next attempt removes it.
-const MAKING: &str = ".recovering";
+const UNFINISHED_SUFFIX: &str = ".recovering";
 /// How many hexadecimal digits of the new cluster's id go into the names of its files.
-const MARK: usize = 8;
+const ID_TAG_DIGITS: usize = 8;
 /// How many bytes of log entries are copied at once.
-const CHUNK: u64 = 1 << 20;
+const COPY_CHUNK_BYTES: u64 = 1 << 20;
 /// How many spooled observations are copied at once.
-const RECORDS: usize = 256;
+const COPY_BATCH_RECORDS: usize = 256;
 /// Small files that are copied: the host's identity, its panic-open switch, the addresses of names
 /// in its configuration, the token for monitoring, and the pending direct alerts.
 const OWN_FILES: [&str; 7] = [
@@ -101,7 +101,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let text = read()?;
     let config = config::parse(configuration, &text).map_err(anyhow::Error::from)?;
     let cluster = ClusterId::new(system::random()?);
-    let id_tag: String = cluster.to_string().chars().take(MARK).collect();
+    let id_tag: String = cluster.to_string().chars().take(ID_TAG_DIGITS).collect();
     let new_text = text_for(&config, &text, cluster, &id_tag)?;
     let new_config = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
     // The data is kept, so the host keeps the incarnation that the log has recorded.
@@ -120,7 +120,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
         replayed::setup(identity(&config)),
     )?;
     let replayed = ReplayedLog::fold(&config.data, &wal.reader())?;
-    let unfinished = beside(&config.data, MAKING);
+    let unfinished = with_suffix(&config.data, UNFINISHED_SUFFIX);
     remove(&unfinished)?;
     let host = config.host;
     if !replayed.members.voters.contains(&host) && !replayed.members.learners.contains(&host) {
@@ -137,7 +137,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
         .with_context(|| format!("make {}", new_config.data.display()))?;
     sync_parent(&new_config.data)?;
     make_identity(&new_config)?;
-    let old_configuration = beside(configuration, &format!(".before-{id_tag}"));
+    let old_configuration = with_suffix(configuration, &format!(".before-{id_tag}"));
     replace(configuration, &new_text, &old_configuration)?;
     Ok(Forced {
         previous: config.cluster.id,
@@ -198,7 +198,7 @@ impl NewDataDirectory<'_> {
             replayed::setup(self.identity.1),
             founders,
         )?;
-        self.leave_to_chapters(&mut wal, recovered)?;
+        self.start_log_after_chapters(&mut wal, recovered)?;
         // A chapter that was cut and not sealed yet is sealed from its entries.
         let cut = self
             .replayed
@@ -208,7 +208,7 @@ impl NewDataDirectory<'_> {
             .map_or(LogIndex::default(), |(_, last)| last);
         copy_entries(old, &mut wal, recovered, cut)?;
         self.seal_what_is_cut(&wal)?;
-        self.leave_to_chapters(&mut wal, recovered)?;
+        self.start_log_after_chapters(&mut wal, recovered)?;
         copy_entries(old, &mut wal, recovered, recovered.last.index)?;
         let recovery_index = self.append_recovery(&mut wal, recovered)?;
         self.save_older_state(&wal)?;
@@ -283,7 +283,7 @@ impl NewDataDirectory<'_> {
         let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
         let older = node::state::newest_of_the_past(&history, upto);
         let (header, replayed) = older.context("the state of the past cannot be read again")?;
-        node::state::go_on_from(&history, &header, &replayed)
+        node::state::promote_past_state(&history, &header, &replayed)
     }
 
     /// Hard-links a folder of files that the log refers to. No other host has these files any more.
@@ -333,7 +333,7 @@ impl NewDataDirectory<'_> {
     }
 
     /// Makes the log begin after the existing chapters, which belong to the old cluster.
-    fn leave_to_chapters(
+    fn start_log_after_chapters(
         &self,
         wal: &mut Wal<StdDisk>,
         recovered: &Recovered,
@@ -477,7 +477,7 @@ impl NewDataDirectory<'_> {
                 SpoolItem::Record(record) => records.push(record),
                 SpoolItem::Dropped(_) => {}
             }
-            if records.len() >= RECORDS {
+            if records.len() >= COPY_BATCH_RECORDS {
                 new.append(&std::mem::take(&mut records))?;
             }
         }
@@ -497,7 +497,7 @@ impl NewDataDirectory<'_> {
             StdDisk.create_dir(directory)?;
         }
         fs::copy(&from, &to).with_context(|| format!("copy {}", from.display()))?;
-        give_to_host(&to)?;
+        chown_to_host_user(&to)?;
         sync_parent(&to)
     }
 }
@@ -512,7 +512,7 @@ fn copy_entries(
     let reader = old.reader();
     let mut next = new.reader().last().index.next();
     while next <= last {
-        let entries = reader.entries(next, last.next(), CHUNK)?;
+        let entries = reader.entries(next, last.next(), COPY_CHUNK_BYTES)?;
         let upto = entries
             .last()
             .ok_or_else(|| anyhow!("entry {next} is not in the log"))?
@@ -560,14 +560,14 @@ fn make_identity(config: &Config) -> anyhow::Result<()> {
     provision::provision_alone(&cluster, config.host, &config.cluster)?;
     let files = &config.cluster;
     for path in [&files.ca, &files.certificate, &files.key, &files.ca_key] {
-        give_to_host(path)?;
+        chown_to_host_user(path)?;
     }
     Ok(())
 }
 
 /// Syncs a new file, and gives it to the owner of its folder: root may recover a host that runs as
 /// another user.
-pub(super) fn give_to_host(path: &Path) -> anyhow::Result<()> {
+pub(super) fn chown_to_host_user(path: &Path) -> anyhow::Result<()> {
     let file = File::options()
         .read(true)
         .custom_flags(NO_LINK)
@@ -601,7 +601,7 @@ fn link_or_copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     }
     // The target is on another file system, or on one without hard links.
     fs::copy(from, to).with_context(|| format!("copy {} to {}", from.display(), to.display()))?;
-    give_to_host(to)
+    chown_to_host_user(to)
 }
 
 fn remove(path: &Path) -> anyhow::Result<()> {

@@ -17,7 +17,7 @@ use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
 use projections::decide::Model;
 use projections::plan::state::{self, NotRestorable};
 
-use super::alone::give_to_host;
+use super::alone::chown_to_host_user;
 use super::replayed::{self, ReplayedLog};
 use super::state_file::State;
 use super::{RecoverError, Refusal};
@@ -243,7 +243,7 @@ fn store_beside_log(config: &Config, state: &State) -> anyhow::Result<()> {
         path.parent()
             .into_iter()
             .chain([path.as_path()])
-            .try_for_each(give_to_host)?;
+            .try_for_each(chown_to_host_user)?;
     }
     Ok(())
 }

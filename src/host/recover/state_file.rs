@@ -12,7 +12,7 @@ use log_format::ids::{
     ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, SecretId,
 };
 use log_format::time::Timestamp;
-use projections::plan::state::EVENTS_AT_ONCE;
+use projections::plan::state::MAX_EVENTS_PER_ENTRY;
 
 /// The maximum size of a state file. A million list entries take a tenth of it.
 pub const MAX_STATE_BYTES: usize = 1 << 30;
@@ -52,7 +52,7 @@ impl State {
             incarnation: Incarnation::new(1),
             sequence: OriginSequence::new(0),
         };
-        for events in self.events.chunks(EVENTS_AT_ONCE).map(<[_]>::to_vec) {
+        for events in self.events.chunks(MAX_EVENTS_PER_ENTRY).map(<[_]>::to_vec) {
             let envelope = Envelope {
                 command: CommandId::new([0; 16]),
                 origin,

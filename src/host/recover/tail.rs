@@ -28,9 +28,9 @@ use crate::checkpoints;
 
 /// A file that exists in the data directory from before the cut until the log has recorded the
 /// loss.
-const MARK: &str = "recovering";
+const RECOVERY_MARKER: &str = "recovering";
 /// Suffix of the files with the parts that were cut off.
-const CUT: &str = ".cut";
+const CUT_SUFFIX: &str = ".cut";
 
 /// The result of a cut.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ pub enum Others {
 
 /// Whether an interrupted recovery must be finished before the host may start.
 pub fn must_finish(data: &Path) -> bool {
-    data.join(MARK).exists()
+    data.join(RECOVERY_MARKER).exists()
 }
 
 /// Cuts off a stopped host's log from the first damaged entry on. Refuses if the log is sound, or
@@ -85,7 +85,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
     };
     let bytes = match &loss {
         Some(loss) => loss.bytes,
-        None => cut_before(data)?,
+        None => previously_cut_bytes(data)?,
     };
     let (mut wal, recovered) = Wal::open(Arc::new(StdDisk), data, replayed::setup(identity))?;
     let kept = recovered.last.index;
@@ -110,7 +110,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         event,
     )?;
     drop(wal);
-    fs::remove_file(data.join(MARK)).context("remove the mark of the recovery")?;
+    fs::remove_file(data.join(RECOVERY_MARKER)).context("remove the mark of the recovery")?;
     StdDisk.sync_dir(data)?;
     Ok(Accepted {
         identity,
@@ -151,19 +151,19 @@ fn refuse_running(data: &Path) -> Result<(), RecoverError> {
 }
 
 fn set_mark(data: &Path) -> anyhow::Result<()> {
-    let path = data.join(MARK);
+    let path = data.join(RECOVERY_MARKER);
     fs::write(&path, b"").with_context(|| format!("write {}", path.display()))?;
     Ok(StdDisk.sync_dir(data)?)
 }
 
 /// Size of the parts that an earlier attempt cut off.
-fn cut_before(data: &Path) -> anyhow::Result<u64> {
+fn previously_cut_bytes(data: &Path) -> anyhow::Result<u64> {
     let directory: PathBuf = data.join("wal");
     let mut bytes = 0;
     for name in StdDisk
         .list(&directory)?
         .iter()
-        .filter(|name| name.ends_with(CUT))
+        .filter(|name| name.ends_with(CUT_SUFFIX))
     {
         bytes += fs::metadata(directory.join(name))?.len();
     }

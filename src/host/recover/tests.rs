@@ -21,7 +21,7 @@ const LAST: u64 = 9;
 
 #[test]
 fn a_learner_with_chapters_continues_alone_with_all_its_data() {
-    let host = Stopped::new("learner", 2, 2);
+    let host = StoppedHost::new("learner", 2, 2);
     let before = host.log_lines();
     let local_files = ["switch", "names", "metrics-token", "files/a-list"];
     fs::create_dir(host.config.data.join("files")).unwrap();
@@ -101,7 +101,7 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
 
 #[test]
 fn a_running_host_is_never_recovered() {
-    let host = Stopped::new("running", 1, 1);
+    let host = StoppedHost::new("running", 1, 1);
     let _lock = StdDisk.lock(&host.config.data.join("LOCK")).unwrap();
     for error in [
         force_new_cluster(&host.configuration).unwrap_err(),
@@ -117,7 +117,7 @@ fn a_running_host_is_never_recovered() {
 
 #[test]
 fn a_damaged_end_is_cut_off_only_if_no_other_host_may_have_it() {
-    let host = Stopped::new("several", 3, 1);
+    let host = StoppedHost::new("several", 3, 1);
     host.damage();
     let refused = accept_tail_loss(&host.config.data, Others::Count).unwrap_err();
     assert!(
@@ -144,7 +144,7 @@ fn a_damaged_end_is_cut_off_only_if_no_other_host_may_have_it() {
 
 #[test]
 fn the_next_attempt_records_an_interrupted_cut() {
-    let host = Stopped::new("unfinished", 1, 1);
+    let host = StoppedHost::new("unfinished", 1, 1);
     let data = &host.config.data;
     let sound = accept_tail_loss(data, Others::Count).unwrap_err();
     assert!(
@@ -165,13 +165,13 @@ fn the_next_attempt_records_an_interrupted_cut() {
 
 /// A stopped host of a cluster. It has one sealed chapter and one that is cut but not sealed. Its
 /// log begins after the first chapter.
-struct Stopped {
+struct StoppedHost {
     folder: PathBuf,
     configuration: PathBuf,
     config: Config,
 }
 
-impl Stopped {
+impl StoppedHost {
     fn new(name: &str, hosts: u16, host_number: usize) -> Self {
         let folder =
             std::env::temp_dir().join(format!("palisade-recover-{}-{name}", std::process::id()));
@@ -212,7 +212,7 @@ impl Stopped {
     }
 }
 
-impl Drop for Stopped {
+impl Drop for StoppedHost {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(self.folder.parent().unwrap());
     }

@@ -45,7 +45,7 @@ use super::workers::Workers;
 use crate::exemptions::exemption_of;
 
 /// How long the driver may take to hash the state.
-const HASH_WITHIN: Duration = Duration::from_secs(5);
+const DRIVER_ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The host's side of the API.
 pub(crate) struct ApiBackend {
@@ -230,7 +230,7 @@ impl Reads for ApiBackend {
                 self.host.state.forget(ticket);
                 return None;
             }
-            let (index, hash) = tokio::time::timeout(HASH_WITHIN, hash).await.ok()?.ok()?;
+            let (index, hash) = tokio::time::timeout(DRIVER_ANSWER_TIMEOUT, hash).await.ok()?.ok()?;
             Some(StateHash { index, hash })
         }
         .boxed()
@@ -243,7 +243,7 @@ impl Reads for ApiBackend {
                 self.host.state.forget(ticket);
                 return None;
             }
-            let progress = tokio::time::timeout(HASH_WITHIN, progress)
+            let progress = tokio::time::timeout(DRIVER_ANSWER_TIMEOUT, progress)
                 .await
                 .ok()?
                 .ok()?;

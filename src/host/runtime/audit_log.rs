@@ -17,9 +17,9 @@ use super::handle::HostHandle;
 use crate::audit::{self, Bookmark, LogSummary, StoredLog};
 
 /// The maximum number of proofs that are written at once. Each reads the whole log on one core.
-const PROOFS: usize = 2;
+const MAX_PROOFS: usize = 2;
 /// The size of the chunks in which a proof is streamed to the client.
-const CHUNK: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// Reads the audit log. Clones share the index that searches build.
 #[derive(Clone)]
@@ -41,7 +41,7 @@ struct Searches {
 impl AuditReader {
     pub(crate) fn new(host: Arc<HostHandle>) -> Self {
         let history = Arc::new(host.history());
-        let proofs = Arc::new(Semaphore::new(PROOFS));
+        let proofs = Arc::new(Semaphore::new(MAX_PROOFS));
         Self {
             host,
             history,
@@ -91,7 +91,7 @@ impl AuditLog for AuditReader {
         let reader = self.clone();
         let (sender, chunks) = mpsc::channel(1);
         spawn_blocking(move || {
-            let mut out = BufWriter::with_capacity(CHUNK, Sink(&sender));
+            let mut out = BufWriter::with_capacity(CHUNK_BYTES, Sink(&sender));
             let written = reader
                 .log()
                 .and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));

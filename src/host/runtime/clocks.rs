@@ -14,7 +14,7 @@ use node::Now;
 
 /// How much faster or slower the wall clock may run to follow the system's: one hundredth, so that
 /// a block of an hour is wrong by 36 seconds at most.
-const FOLLOW: i128 = 100;
+const SLEW_DIVISOR: i128 = 100;
 
 /// The clocks; clones share them.
 #[derive(Debug, Clone)]
@@ -97,7 +97,7 @@ impl Wall {
         let elapsed =
             i128::try_from(monotonic.saturating_sub(self.read_at).as_nanos()).unwrap_or_default();
         let extrapolated = self.nanos + elapsed;
-        let max_correction = elapsed / FOLLOW;
+        let max_correction = elapsed / SLEW_DIVISOR;
         self.read_at = self.read_at.max(monotonic);
         self.nanos = extrapolated + (system - extrapolated).clamp(-max_correction, max_correction);
         self.nanos

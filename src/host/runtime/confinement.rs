@@ -68,7 +68,7 @@ pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessVi
 }
 
 /// Whether this kernel offers seccomp and Landlock. They are tried on a temporary thread.
-pub fn offered() -> [SandboxState; 2] {
+pub fn available_sandboxes() -> [SandboxState; 2] {
     let trial = std::thread::spawn(|| {
         let landlock = files::restrict(&Files::None);
         [calls::restrict(Calls::Launcher), landlock]

@@ -28,7 +28,7 @@ use super::state::SharedState;
 
 /// How many entries a reader of recent events may lag behind. A reader that lags further must load
 /// its data again.
-const TAIL: u64 = 10_000;
+const MAX_TAIL_ENTRIES: u64 = 10_000;
 /// How many bytes of the log are read at once.
 const TAIL_BYTES: u64 = 1 << 20;
 
@@ -201,7 +201,7 @@ impl HostHandle {
     /// The applied entries after `after`, at most `max`.
     pub(crate) fn events_after(&self, after: LogIndex, max: usize) -> Tail {
         let applied = *self.state.applied.borrow();
-        if after.get() + TAIL < applied.get() {
+        if after.get() + MAX_TAIL_ENTRIES < applied.get() {
             return Tail::TooOld;
         }
         let Ok(log_entries) = self.log.entries(after.next(), applied.next(), TAIL_BYTES) else {

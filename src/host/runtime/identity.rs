@@ -131,14 +131,14 @@ impl CertificateFiles {
 
     /// Replaces only the file of trusted CAs.
     pub(crate) fn replace_authorities(&self, ca_pem: &[u8]) -> anyhow::Result<()> {
-        write_fresh(&self.ca, ca_pem)?;
-        rename(&fresh(&self.ca), &self.ca)
+        write_staged(&self.ca, ca_pem)?;
+        rename(&staging_path(&self.ca), &self.ca)
     }
 
     /// Completes or undoes a replacement that a crash interrupted.
     pub(crate) fn finish_replacement(&self) -> anyhow::Result<()> {
-        let new_key = fresh(&self.key);
-        let new_certificate = fresh(&self.certificate);
+        let new_key = staging_path(&self.key);
+        let new_certificate = staging_path(&self.certificate);
         if new_key.exists() {
             // Remove the new certificate first. Without the new key beside it, it would look like a
             // replacement whose key was already renamed.
@@ -159,26 +159,26 @@ impl CertificateFiles {
             cert_pem,
             key_pem,
         } = tls;
-        remove(&fresh(&self.certificate))?;
+        remove(&staging_path(&self.certificate))?;
         let files = [
             (&self.ca, ca_pem),
             (&self.key, key_pem),
             (&self.certificate, cert_pem),
         ];
         for (path, pem) in files {
-            write_fresh(path, pem)?;
+            write_staged(path, pem)?;
         }
         for path in [&self.ca, &self.key, &self.certificate] {
-            rename(&fresh(path), path)?;
+            rename(&staging_path(path), path)?;
         }
         Ok(())
     }
 }
 
-fn write_fresh(path: &Path, pem: &[u8]) -> anyhow::Result<()> {
-    remove(&fresh(path))?; // A failed attempt may have left one.
+fn write_staged(path: &Path, pem: &[u8]) -> anyhow::Result<()> {
+    remove(&staging_path(path))?; // A failed attempt may have left one.
     Ok(config::provision::write_new(
-        &fresh(path),
+        &staging_path(path),
         std::str::from_utf8(pem)?,
     )?)
 }
@@ -194,7 +194,7 @@ pub(crate) fn remove(path: &Path) -> anyhow::Result<()> {
 }
 
 /// The path to which the next version of a file is written.
-fn fresh(path: &Path) -> PathBuf {
+fn staging_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".new");
     PathBuf::from(name)

@@ -68,7 +68,7 @@ struct Queue {
     /// Whether the driver was woken to check the log's writer.
     is_woken: bool,
     /// Whether the driver is asleep, waiting for a message.
-    is_awaited: bool,
+    is_driver_asleep: bool,
     commands: Commands,
     is_closed: bool,
 }
@@ -152,12 +152,12 @@ impl Receiver {
     ) -> Vec<Message> {
         let mut queue = self.0.lock();
         if queue.messages.is_empty() && !queue.is_woken && !timeout.is_zero() {
-            queue.is_awaited = true;
+            queue.is_driver_asleep = true;
             queue.commands = commands;
-            let is_asleep = |queue: &mut Queue| queue.is_awaited;
+            let is_asleep = |queue: &mut Queue| queue.is_driver_asleep;
             let woken = self.0.filled.wait_timeout_while(queue, timeout, is_asleep);
             queue = woken.unwrap_or_else(PoisonError::into_inner).0;
-            queue.is_awaited = false;
+            queue.is_driver_asleep = false;
         }
         queue.is_woken = false;
         let was_full = queue.messages.len() >= CAPACITY;
@@ -194,7 +194,7 @@ impl Shared {
     }
 
     fn wake_receiver(&self, mut queue: MutexGuard<'_, Queue>) {
-        let was_asleep = std::mem::take(&mut queue.is_awaited);
+        let was_asleep = std::mem::take(&mut queue.is_driver_asleep);
         drop(queue);
         if was_asleep {
             self.filled.notify_one();
@@ -274,7 +274,7 @@ mod tests {
         for commands in [Commands::Wake, Commands::Wait] {
             let (inbox, receiver) = Inbox::new();
             let mut queue = inbox.0.lock();
-            queue.is_awaited = true;
+            queue.is_driver_asleep = true;
             queue.commands = commands;
             drop(queue);
             let ticket = Ticket::new(1);
@@ -287,9 +287,9 @@ mod tests {
                     body: CommandBody::ExpireBlocks,
                 })
                 .unwrap();
-            assert_eq!(inbox.0.lock().is_awaited, commands == Commands::Wait);
+            assert_eq!(inbox.0.lock().is_driver_asleep, commands == Commands::Wait);
             inbox.deliver(event()).now_or_never().unwrap();
-            assert!(!inbox.0.lock().is_awaited);
+            assert!(!inbox.0.lock().is_driver_asleep);
             assert_eq!(receiver.take(Duration::MAX, commands, 3).len(), 2);
         }
     }

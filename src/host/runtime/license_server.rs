@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use actuators::fetch::{FetchError, Fetched, Fetcher, Reason, Wanted};
+use actuators::fetch::{FetchError, Fetched, Fetcher, Reason, FetchRequest};
 use api::ports::LicenseFetchError;
 use hyper::StatusCode;
 use projections::license::MAX_FILE_BYTES;
@@ -11,9 +11,9 @@ use projections::license::MAX_FILE_BYTES;
 use super::handle::HostHandle;
 
 /// The timeout for a download. The file is small, and an administrator waits for it.
-const WITHIN: Duration = Duration::from_secs(15);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The placeholder for the licence's key in a URL.
-const KEY: &str = "{key}";
+const KEY_PLACEHOLDER: &str = "{key}";
 
 /// The licence server of this host's configuration.
 pub(crate) struct LicenseServer {
@@ -33,10 +33,10 @@ impl LicenseServer {
             self.url.as_deref().ok_or(LicenseFetchError::NoServer)?,
             &key,
         );
-        let request = Wanted {
+        let request = FetchRequest {
             url: &url,
             max_bytes: MAX_FILE_BYTES,
-            within: WITHIN,
+            within: DOWNLOAD_TIMEOUT,
             known: None,
         };
         match self
@@ -47,12 +47,12 @@ impl LicenseServer {
         {
             Ok(Fetched::File { bytes, version: _ }) => Ok(bytes),
             Ok(Fetched::Unchanged) => Ok(Vec::new()), // Only a request with an ETag gets this answer.
-            Err(error) => Err(LicenseFetchError::Failed(explained(&error, &key))),
+            Err(error) => Err(LicenseFetchError::Failed(explain_error(&error, &key))),
         }
     }
 }
 
-fn explained(error: &FetchError, key: &str) -> String {
+fn explain_error(error: &FetchError, key: &str) -> String {
     if matches!(error.reason, Reason::Status(StatusCode::NOT_FOUND)) {
         return format!(
             "the licence server has no licence {key} at {}; check the key",
@@ -72,8 +72,8 @@ fn explained(error: &FetchError, key: &str) -> String {
 }
 
 fn file_url(url: &str, key: &str) -> String {
-    if url.contains(KEY) {
-        return url.replace(KEY, key);
+    if url.contains(KEY_PLACEHOLDER) {
+        return url.replace(KEY_PLACEHOLDER, key);
     }
     let (folder, query) = url.split_at(url.find(['?', '#']).unwrap_or(url.len()));
     format!("{}/{key}.license{query}", folder.trim_end_matches('/'))

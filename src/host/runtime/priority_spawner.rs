@@ -15,7 +15,7 @@ pub(crate) struct PrioritySpawner(SyncSender<Box<dyn FnOnce() + Send>>);
 impl PrioritySpawner {
     /// Runs `confine` on the calling thread, and starts the high-priority thread under that
     /// confinement.
-    pub(crate) fn across<T>(
+    pub(crate) fn start_confined<T>(
         confine: impl FnOnce() -> anyhow::Result<T>,
     ) -> anyhow::Result<(Self, T)> {
         let original_priority = getpriority_process(None)?;

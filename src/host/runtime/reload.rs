@@ -13,7 +13,7 @@ use super::api_server;
 use super::start::Host;
 
 /// Keys that take effect without a restart.
-const RELOADED: [&str; 2] = ["console.names", "firewall.never_block"];
+const RELOADABLE_KEYS: [&str; 2] = ["console.names", "firewall.never_block"];
 
 /// Reloads the configuration, and compares it with the one that the host started with.
 pub(crate) struct Reloader<'a> {
@@ -97,7 +97,7 @@ impl<'a> Reloader<'a> {
             tokio::spawn(super::runner::run(resolve, host.handle.clone()));
         }
         host.handle.wake_background_tasks();
-        for key in needing_a_restart(&self.text, &text) {
+        for key in keys_needing_restart(&self.text, &text) {
             tracing::warn!(
                 key,
                 "a changed key needs a restart: run `systemctl restart palisade`"
@@ -109,14 +109,14 @@ impl<'a> Reloader<'a> {
 
 /// Lists the changed keys that a reload does not apply. Their values are left out, since they may
 /// be secret.
-fn needing_a_restart(before: &str, after: &str) -> BTreeSet<String> {
+fn keys_needing_restart(before: &str, after: &str) -> BTreeSet<String> {
     let [before, after] = [before, after].map(keys);
     let changed = before
         .keys()
         .chain(after.keys())
         .filter(|key| before.get(*key) != after.get(*key));
     changed
-        .filter(|key| !RELOADED.contains(&key.as_str()))
+        .filter(|key| !RELOADABLE_KEYS.contains(&key.as_str()))
         .cloned()
         .collect()
 }
@@ -146,9 +146,9 @@ mod tests {
         let before = "[console]\nlisten = 'a'\n[sensor]\ndevices = ['eth0']\nselftest = true\n";
         let after = "[console]\nlisten = \"a\" # same\nnames = ['b']\n[sensor]\ndevices = []\n[geo]\nurl = ''\n";
         assert_eq!(
-            Vec::from_iter(needing_a_restart(before, after)),
+            Vec::from_iter(keys_needing_restart(before, after)),
             ["geo.url", "sensor.devices", "sensor.selftest"]
         );
-        assert_eq!(needing_a_restart(after, after), BTreeSet::new());
+        assert_eq!(keys_needing_restart(after, after), BTreeSet::new());
     }
 }

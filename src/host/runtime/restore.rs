@@ -24,7 +24,7 @@ use node::chapters::snapshot_of;
 use node::seal::repair::{first_checked, repair};
 use node::state::{self, Origin, Rewrite};
 use node::witness::WitnessKey;
-use node::{Identity, KnownHost, Node, Output, given_before};
+use node::{Identity, KnownHost, Node, Output, sequence_before_start};
 use projections::projection::Folded;
 use tokio::runtime::Runtime;
 
@@ -81,7 +81,7 @@ impl RestoredHost {
             start,
             hosts: known_hosts.collect(),
         };
-        let mut node = compose(config, node_identity, restored, &wal.reader(), clocks)?;
+        let mut node = build_node(config, node_identity, restored, &wal.reader(), clocks)?;
         let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
         let (checkpoints, saved) = restore_state(
             config,
@@ -172,7 +172,7 @@ fn open_spool(
     let setup = SpoolSetup {
         identity,
         options: SpoolOptions::default(),
-        given_upto: given_before(start),
+        given_upto: sequence_before_start(start),
         limits: SpaceLimits::default(),
         stamps: stamps(clocks),
     };
@@ -183,7 +183,7 @@ fn open_spool(
     Ok((spool, recovery.last))
 }
 
-fn compose(
+fn build_node(
     config: &Config,
     identity: Identity,
     mut restored: Restored,
@@ -263,7 +263,7 @@ fn restore_state(
     let (folded, summary) =
         state::restore(&history, commit, folded, repair_sources, fold).context("fold the log")?;
     node.restore(folded, summary.open_bytes);
-    begin(node)?;
+    start_node(node)?;
     tracing::info!(%commit, "folded the log");
     Ok((checkpoints, saved))
 }
@@ -335,7 +335,7 @@ fn refuse_lost_end(data: &Path, checkpoint_index: LogIndex, last: LogIndex) -> a
 }
 
 /// Lets the node check its restored state.
-fn begin(node: &mut Node) -> anyhow::Result<()> {
+fn start_node(node: &mut Node) -> anyhow::Result<()> {
     let mut outputs = Vec::new();
     node.start(&mut outputs);
     for output in outputs {

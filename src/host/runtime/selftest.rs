@@ -34,7 +34,7 @@ use log_format::event::{PortRange, ProtectionTested, TestOutcome, Text};
 use log_format::ids::{CommandId, HostId};
 use node::HostOverview;
 use node::wire::{
-    MAX_ASKED, Question, SystemAnswer, TestRequest, decode_answers, decode_report, encode_answers,
+    MAX_SYSTEMS_PER_QUESTION, Question, SystemAnswer, TestRequest, decode_answers, decode_report, encode_answers,
     encode_report,
 };
 use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
@@ -54,15 +54,15 @@ use super::workers::role::tested_devices;
 use crate::exemptions;
 
 /// The prefix that marks another host's request as one about protection tests.
-const REQUEST: &[u8] = b"self-test:";
+const REQUEST_PREFIX: &[u8] = b"self-test:";
 /// The longest time for which the tester's port is dropped. It is longer than one round.
 const DROPPED_FOR: Duration = Duration::from_secs(20);
 /// How long after the answer the capture may still deliver the request.
-const SEEN_WITHIN: Duration = Duration::from_secs(1);
+const CAPTURE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check whether the capture has delivered the request.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// When a host tests itself after its start, and how often it retries while no other host can help.
-const FIRST_AFTER: Duration = Duration::from_secs(5 * 60);
+const FIRST_TEST_DELAY: Duration = Duration::from_secs(5 * 60);
 /// How often a host tests itself.
 const TEST_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// A system that has passed a test within this time is expected to answer again.
@@ -148,7 +148,7 @@ impl SelfTest {
         };
         let exchange = async {
             let mut client = self.host.connect(host, address).await?;
-            let answer = client.owner(travelling(request)).await?;
+            let answer = client.owner(encode_request(request)).await?;
             decode_report(&answer).context("its answer does not make sense")
         };
         exchange.await.unwrap_or_else(|error: anyhow::Error| {
@@ -165,7 +165,7 @@ impl SelfTest {
         from: HostId,
         request: &[u8],
     ) -> Option<Result<Bytes, String>> {
-        let request = TestRequest::decode(request.strip_prefix(REQUEST)?);
+        let request = TestRequest::decode(request.strip_prefix(REQUEST_PREFIX)?);
         Some(match request {
             None => Err("this version does not know the request".to_owned()),
             Some(TestRequest::Start) => Ok(encode_report(&self.start()).into()),
@@ -211,7 +211,7 @@ impl SelfTest {
 
     async fn run(self: Arc<Self>, testers: Vec<(HostId, SocketAddr)>) {
         // This guard marks the report as ended even if the task panics.
-        let _running_guard = Ended(&self);
+        let _running_guard = RunningGuard(&self);
         if let Err(error) = self.test(testers).await {
             let error = format!("{error:#}");
             tracing::warn!(error, "the test of this host's protection failed");
@@ -222,11 +222,11 @@ impl SelfTest {
     async fn test(&self, testers: Vec<(HostId, SocketAddr)>) -> anyhow::Result<()> {
         let sip_ports = self.sip_ports();
         let candidates = self.candidates(&sip_ports);
-        let (tester, client) = self.first_of(testers).await?;
+        let (tester, client) = self.connect_to_first(testers).await?;
         self.report().tester = Some(tester);
         let token = system::random()?;
         let devices = self.devices.clone();
-        let ports = watched(&sip_ports, &candidates);
+        let ports = ports_to_capture(&sip_ports, &candidates);
         let workers = Arc::clone(&self.workers);
         let watch =
             tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token))
@@ -241,7 +241,7 @@ impl SelfTest {
             .zip(&candidates)
             .map(|(number, chunk)| (number, chunk.system))
             .collect();
-        for (systems, chunk) in numbered.chunks(MAX_ASKED).zip(candidates.chunks(MAX_ASKED)) {
+        for (systems, chunk) in numbered.chunks(MAX_SYSTEMS_PER_QUESTION).zip(candidates.chunks(MAX_SYSTEMS_PER_QUESTION)) {
             for tested in rounds::test(&mut actions, systems).await? {
                 let is_expected = chunk
                     .iter()
@@ -255,7 +255,7 @@ impl SelfTest {
     }
 
     /// Connects to the first host that answers.
-    async fn first_of(
+    async fn connect_to_first(
         &self,
         testers: Vec<(HostId, SocketAddr)>,
     ) -> anyhow::Result<(HostId, BulkClient)> {
@@ -349,29 +349,29 @@ impl BackgroundTask for DailySelfTest {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if !std::mem::replace(&mut self.is_due, true) {
-            return BackgroundTaskOutcome::ok(Next::After(FIRST_AFTER));
+            return BackgroundTaskOutcome::ok(Next::After(FIRST_TEST_DELAY));
         }
         match self.selftest.start() {
             Ok(_) => BackgroundTaskOutcome::ok(Next::After(TEST_INTERVAL)),
             Err(Refusal { detail: reason, .. }) => {
                 tracing::debug!(reason, "this host does not test its protection now");
-                BackgroundTaskOutcome::failed(Next::After(FIRST_AFTER), reason)
+                BackgroundTaskOutcome::failed(Next::After(FIRST_TEST_DELAY), reason)
             }
         }
     }
 }
 
 /// Marks the report as ended when the test's task ends.
-struct Ended<'a>(&'a SelfTest);
+struct RunningGuard<'a>(&'a SelfTest);
 
-impl Drop for Ended<'_> {
+impl Drop for RunningGuard<'_> {
     fn drop(&mut self) {
         self.0.report().is_running = false;
     }
 }
 
 /// The port ranges to capture, which cover all requests of the test.
-fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> {
+fn ports_to_capture(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> {
     let is_sip = |port: &u16| {
         sip_ports
             .iter()
@@ -393,8 +393,8 @@ fn refused(code: &str, detail: impl Into<RefusalText>) -> Refusal {
     Refusal::new(code, detail)
 }
 
-fn travelling(request: &TestRequest) -> Bytes {
-    [REQUEST, &request.encode()].concat().into()
+fn encode_request(request: &TestRequest) -> Bytes {
+    [REQUEST_PREFIX, &request.encode()].concat().into()
 }
 
 /// Carries out a test's actions on this host and the tester.
@@ -418,7 +418,7 @@ impl TestActions for LiveActions {
         };
         let answer = self
             .client
-            .owner(travelling(&TestRequest::Ask(question)))
+            .owner(encode_request(&TestRequest::Ask(question)))
             .await?;
         decode_answers(&answer).context("what the other host heard does not make sense")
     }
@@ -433,7 +433,7 @@ impl TestActions for LiveActions {
                 .map(|(number, source)| (number, [source].into()))
                 .collect();
         }
-        let until = Instant::now() + SEEN_WITHIN;
+        let until = Instant::now() + CAPTURE_TIMEOUT;
         let mut ticker = tokio::time::interval(POLL_INTERVAL);
         loop {
             let now = ticker.tick().await;
@@ -451,16 +451,16 @@ impl TestActions for LiveActions {
 
     async fn drop(&mut self, source: SocketAddr) -> Result<(), String> {
         let firewall_handle = self.firewall_handle.clone();
-        done(tokio::task::spawn_blocking(move || firewall_handle.probe(source, DROPPED_FOR)).await)
+        flatten_join_result(tokio::task::spawn_blocking(move || firewall_handle.probe(source, DROPPED_FOR)).await)
     }
 
     async fn lift(&mut self, source: SocketAddr) -> Result<(), String> {
         let firewall_handle = self.firewall_handle.clone();
-        done(tokio::task::spawn_blocking(move || firewall_handle.end_probe(source)).await)
+        flatten_join_result(tokio::task::spawn_blocking(move || firewall_handle.end_probe(source)).await)
     }
 }
 
-fn done<E: ToString>(joined: Result<Result<(), E>, tokio::task::JoinError>) -> Result<(), String> {
+fn flatten_join_result<E: ToString>(joined: Result<Result<(), E>, tokio::task::JoinError>) -> Result<(), String> {
     joined
         .map_err(|error| error.to_string())?
         .map_err(|error| error.to_string())

@@ -521,7 +521,7 @@ impl Startup<'_> {
         });
         self.start_background_task(ScheduleTask {
             engines: engines(),
-            asked: (0, Duration::ZERO),
+            last_due_report: (0, Duration::ZERO),
             last_poll: (0, Duration::ZERO),
         });
     }
@@ -610,7 +610,7 @@ impl Startup<'_> {
         // Update the trusted CAs now: the log may have other CAs than the files, and browsers and
         // peers must see the right ones.
         renewal
-            .follow_the_log()
+            .update_trust_from_log()
             .context("trust the authorities that the log names")?;
         self.start_background_task(renewal);
         self.start_background_task(ConsoleCertificateTask::new(

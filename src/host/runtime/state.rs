@@ -191,7 +191,7 @@ pub(crate) struct LoadedFeed {
 pub(crate) fn naming(feeds: &[LoadedFeed], address: IpAddr) -> Vec<FeedListing> {
     let matches = feeds
         .iter()
-        .filter_map(|feed| Some((feed, feed.named.naming(address)?)));
+        .filter_map(|feed| Some((feed, feed.named.entry_for(address)?)));
     matches
         .map(|(feed, network)| FeedListing {
             feed: feed.name.clone(),

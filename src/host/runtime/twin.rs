@@ -17,7 +17,7 @@ const HOME: &str = "home";
 /// A file that marks this directory as the copy, once the host was found running twice. Without it,
 /// this copy, with its older log and vote, would be admitted at the original's next restart.
 const TWIN: &str = "twin";
-const FOR_A_COPY: &str =
+const ADVICE_FOR_COPY: &str =
     "Nothing is lost. If this machine is the copy, empty its folder and let it join as a new host";
 
 /// Builds the description with which this process greets other hosts. The log must have locked the
@@ -51,7 +51,7 @@ pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
     };
     match sign {
         TwinSign::KnownAt(_) => anyhow!(
-            "{reason}. {FOR_A_COPY}. If it is the host itself, at a new address, delete {} and start it again",
+            "{reason}. {ADVICE_FOR_COPY}. If it is the host itself, at a new address, delete {} and start it again",
             data.join(HOME).display()
         ),
         TwinSign::ConnectedFrom(_) => {
@@ -65,7 +65,7 @@ pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
 
 fn running_twice(reason: &str, data: &Path) -> String {
     format!(
-        "{reason}. {FOR_A_COPY}. If it is the original, stop the copy for good and delete {}",
+        "{reason}. {ADVICE_FOR_COPY}. If it is the original, stop the copy for good and delete {}",
         data.join(TWIN).display()
     )
 }

@@ -48,11 +48,11 @@ pub(crate) struct Workers {
 pub(crate) struct Worker {
     pub(crate) commands: Sender,
     pub(crate) reports: Receiver,
-    pub(crate) listed: Listed,
+    pub(crate) listed: ProcessListEntry,
 }
 
 /// Keeps a worker in the list of processes.
-pub(crate) struct Listed {
+pub(crate) struct ProcessListEntry {
     workers: Arc<Workers>,
     id: u32,
 }
@@ -110,7 +110,7 @@ impl Workers {
             ..hello(&mut reports)?
         };
         sent?;
-        let listed = Listed {
+        let listed = ProcessListEntry {
             workers: Arc::clone(self),
             id: process.id,
         };
@@ -145,7 +145,7 @@ impl Workers {
     }
 }
 
-impl Drop for Listed {
+impl Drop for ProcessListEntry {
     fn drop(&mut self) {
         lock(&self.workers.running).remove(&self.id);
     }

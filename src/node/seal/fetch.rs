@@ -24,7 +24,7 @@ pub(crate) use self::states::{past_states, state, state_of_a_voter, voters};
 
 /// The bytes by which a compressed file may exceed its contents, in addition to a sixty-fourth of
 /// their size.
-const MORE_THAN_RAW: u64 = 1 << 16;
+const COMPRESSION_OVERHEAD_BYTES: u64 = 1 << 16;
 
 /// The file name by which a host requests the list of saved states, one per line, instead of a
 /// chapter's file.
@@ -153,7 +153,7 @@ pub fn part<D: Disk>(
             }
             answer => answer.map_err(|source| FetchError::Ask { chapter, source })?,
         };
-        if raw + raw / 64 + MORE_THAN_RAW < length {
+        if raw + raw / 64 + COMPRESSION_OVERHEAD_BYTES < length {
             return Err(FetchError::TooLarge { chapter, file });
         }
         let staged = match &mut staged {

@@ -82,7 +82,7 @@ pub fn restore<D: Disk, T>(
              from an older state",
         );
     };
-    go_on_from(history, &header, &past)?;
+    promote_past_state(history, &header, &past)?;
     fold_from(past, Origin::Log)
 }
 
@@ -98,7 +98,7 @@ pub fn newest_of_the_past<D: Disk>(
 
 /// Saves a state of the past (one without the attack log) as a whole state, so that every later
 /// fold can begin there.
-pub fn go_on_from<D: Disk>(
+pub fn promote_past_state<D: Disk>(
     history: &History<D>,
     header: &Header,
     past: &Folded,

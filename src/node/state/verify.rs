@@ -50,7 +50,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
                 .any(|recorded| matches!(recorded.event, Event::Erased(_)));
         };
         match fold(history, &mut folded, header.last, &mut note_erased_events) {
-            Ok(()) if is_same(folded, &saved, is_whole && has_all(&header)) => verified.folded += 1,
+            Ok(()) if is_same(folded, &saved, is_whole && has_all_attacks(&header)) => verified.folded += 1,
             Ok(()) => verified
                 .problems
                 .push(format!("the saved state {name} is not the fold of the log")),
@@ -60,7 +60,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
             )),
         }
         folded = saved;
-        is_whole = has_all(&header);
+        is_whole = has_all_attacks(&header);
         whole_headers.extend(Some(header).filter(|header| !header.name.is_past));
     }
     if verified.states != 0
@@ -91,7 +91,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
 
 /// Whether a state has all attack data that the log had not erased by then. Before hosts agreed on
 /// states, one may have been folded from chapters that were erased later.
-fn has_all(header: &Header) -> bool {
+fn has_all_attacks(header: &Header) -> bool {
     !header.name.is_past && Feature::Expiry.is_in(header.level)
 }
 

@@ -55,7 +55,7 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
 }
 
 #[test]
-fn what_a_snapshot_brought_is_folded_a_piece_a_iteration() {
+fn a_snapshots_entries_are_folded_one_piece_per_iteration() {
     const ENTRIES: u64 = 3 * (apply::READ_BYTES as u64) / DATA;
     const DATA: u64 = 1 << 16;
     let host = Host::new(ONE, &[ONE], |wal| {

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn rebuilt_projections_are_served_and_equal_the_old_ones_at_the_same_entry() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     let Outcome::Committed { index } = cluster.submit(ONE, id(1), block("192.0.2.1")) else {
         panic!("one host is a majority")
     };
@@ -21,7 +21,7 @@ fn rebuilt_projections_are_served_and_equal_the_old_ones_at_the_same_entry() {
 
 #[test]
 fn a_state_that_is_not_the_fold_of_the_log_is_given_back_and_a_leader_decides_by_the_new_one() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     let Outcome::Committed { .. } = cluster.submit(ONE, id(1), block("192.0.2.1")) else {
         panic!("one host is a majority")
     };
@@ -73,7 +73,7 @@ fn a_state_that_is_not_the_fold_of_the_log_is_given_back_and_a_leader_decides_by
 
 #[test]
 fn projections_that_are_far_behind_are_given_back_to_be_folded_on() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     for number in 0..600_u16 {
         let [high, low] = number.to_be_bytes();
         let mut id = [0; 16];

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_busy_leader_proposes_its_next_group_with_the_commit_of_the_last() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     let now = cluster.now;
     let (follower, append) = propose(&mut cluster, 1..=4, now).swap_remove(0);
@@ -51,7 +51,7 @@ fn a_busy_leader_proposes_its_next_group_with_the_commit_of_the_last() {
 
 #[test]
 fn a_group_waits_for_distant_hosts_only_briefly() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     let now = cluster.now;
     propose(&mut cluster, 1..=4, now);
@@ -69,7 +69,7 @@ fn a_group_waits_for_distant_hosts_only_briefly() {
 
 #[test]
 fn single_commands_do_not_wait_for_a_commit() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let now = cluster.now;
     for number in 1..=3 {
         assert_eq!(

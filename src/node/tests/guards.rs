@@ -14,7 +14,7 @@ const NEXT: Level = Level::new(LEVEL.get() + 1);
 
 #[test]
 fn new_events_wait_until_every_host_reads_them() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let answer = |cluster: &Cluster| {
         let leader = cluster.node(cluster.leader());
         leader.lacks_level(leader.model(), NEXT)
@@ -95,7 +95,7 @@ fn raised(level: Level) -> Event {
 
 #[test]
 fn a_host_that_is_too_old_is_refused_with_the_way_to_upgrade_it() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     cluster.report_levels([
         (ONE, LEVEL),
         (TWO, LEVEL),
@@ -150,7 +150,7 @@ fn an_observation_above_the_level_of_the_log_is_dropped_and_holds_up_no_attack()
 
 #[test]
 fn the_leader_refuses_a_session_that_has_ended() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let follower = if cluster.leader() == ONE { TWO } else { ONE };
     assert_eq!(
         code(cluster.submit(THREE, id(1), sign_in(follower))),
@@ -176,7 +176,7 @@ fn the_leader_refuses_a_session_that_has_ended() {
 
 #[test]
 fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     cluster.cut.insert(TWO);
     cluster.submit(ONE, id(1), issue(1, 60));
     assert_eq!(code(cluster.submit(ONE, id(2), join(1))), "committed");
@@ -213,7 +213,7 @@ fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
 
 #[test]
 fn one_witness_joins_with_a_voters_token() {
-    let mut cluster = Cluster::led([ONE, TWO]);
+    let mut cluster = Cluster::with_leader([ONE, TWO]);
     cluster.cut.insert(THREE);
     cluster.submit(ONE, id(1), issue(1, 900));
     for token in [2, 3] {
@@ -299,7 +299,7 @@ fn a_witness_leads_only_while_no_other_host_can() {
 
 #[test]
 fn a_start_with_a_clock_a_day_ahead_stretches_no_time_limit() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     cluster.cut.insert(TWO);
     cluster.submit(ONE, id(1), issue(1, 900));
     cluster.behind = Duration::from_secs(86_400);

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_leader_that_is_removed_gives_way_though_a_host_that_is_called_active_is_dead() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let old = cluster.leader();
     let mut others = [ONE, TWO, THREE].into_iter().filter(|host| *host != old);
     let dead = others.next().expect("two follow");
@@ -21,7 +21,7 @@ fn a_leader_that_is_removed_gives_way_though_a_host_that_is_called_active_is_dea
 
 #[test]
 fn the_only_host_with_the_old_chapters_stays_until_another_has_them() {
-    let mut cluster = Cluster::led([ONE, TWO]);
+    let mut cluster = Cluster::with_leader([ONE, TWO]);
     let old = cluster.leader();
     let new = if old == ONE { TWO } else { ONE };
     let status = wire::Ping {
@@ -47,7 +47,7 @@ fn the_only_host_with_the_old_chapters_stays_until_another_has_them() {
 
 #[test]
 fn a_refusal_waits_for_what_it_rests_on_also_behind_a_change_of_members() {
-    let mut cluster = Cluster::led([ONE]);
+    let mut cluster = Cluster::with_leader([ONE]);
     let now = at(cluster.now + TICK);
     let peer = Some("127.0.0.1:1".parse().expect("an address"));
     let KnownHost {

@@ -21,7 +21,7 @@ fn set_geo(version: u64, geo: GeoProtection) -> CommandBody {
 
 #[test]
 fn unconfirmed_countries_are_restored_after_two_minutes() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let leader = cluster.leader();
     let geo = |cluster: &Cluster, host| cluster.node(host).model().settings().geo.clone();
 

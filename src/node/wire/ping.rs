@@ -165,7 +165,7 @@ impl Ping {
             dangers: message
                 .take_alerts()
                 .into_iter()
-                .take(Danger::MOST)
+                .take(Danger::MAX_PER_HOST)
                 .filter_map(danger)
                 .collect(),
         };

@@ -12,7 +12,7 @@ use protobuf::Message;
 use super::{address, address_bytes, bytes_of, proto};
 
 /// The maximum number of systems in one [`Question`].
-pub const MAX_ASKED: usize = 32;
+pub const MAX_SYSTEMS_PER_QUESTION: usize = 32;
 /// The maximum number of systems in one report.
 pub const MAX_REPORTED: usize = 256;
 
@@ -90,7 +90,7 @@ impl TestRequest {
                 };
                 let systems = ask.systems.iter().map(system).collect::<Option<Vec<_>>>()?;
                 let token = ask.token.as_slice().try_into().ok()?;
-                (systems.len() <= MAX_ASKED).then_some(Self::Ask(Question {
+                (systems.len() <= MAX_SYSTEMS_PER_QUESTION).then_some(Self::Ask(Question {
                     token,
                     round: ask.round,
                     systems,
@@ -131,7 +131,7 @@ pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
         source: socket(&entry.address, entry.port),
         refusal: entry.refusal.clone(),
     };
-    (message.systems.len() <= MAX_ASKED).then(|| message.systems.iter().map(to_answer).collect())
+    (message.systems.len() <= MAX_SYSTEMS_PER_QUESTION).then(|| message.systems.iter().map(to_answer).collect())
 }
 
 /// Encodes the progress of a host's self-test, or why none was started.
@@ -245,7 +245,7 @@ mod tests {
         for request in [ask, TestRequest::Start, TestRequest::Show] {
             assert_eq!(TestRequest::decode(&request.encode()), Some(request));
         }
-        let many = (0..).zip([systems[0].1; MAX_ASKED + 1]).collect();
+        let many = (0..).zip([systems[0].1; MAX_SYSTEMS_PER_QUESTION + 1]).collect();
         let many = TestRequest::Ask(Question {
             token: [7; 16],
             round: 1,

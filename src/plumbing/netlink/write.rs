@@ -10,7 +10,7 @@ pub struct Writer {
 
 /// The offset of a message or attribute whose length is not yet known.
 #[derive(Debug, Clone, Copy)]
-pub struct Begun(usize);
+pub struct StartOffset(usize);
 
 impl Writer {
     /// What was written so far.
@@ -29,8 +29,8 @@ impl Writer {
     }
 
     /// Begins a message by writing its `nlmsghdr`. [`Self::end_message`] fills in the length.
-    pub fn begin(&mut self, kind: u16, flags: u16, sequence: u32) -> Begun {
-        let start = Begun(self.bytes.len());
+    pub fn begin(&mut self, kind: u16, flags: u16, sequence: u32) -> StartOffset {
+        let start = StartOffset(self.bytes.len());
         self.bytes.extend_from_slice(&0_u32.to_ne_bytes());
         self.bytes.extend_from_slice(&kind.to_ne_bytes());
         self.bytes.extend_from_slice(&flags.to_ne_bytes());
@@ -40,7 +40,7 @@ impl Writer {
     }
 
     /// Ends a message by filling in its length.
-    pub fn end_message(&mut self, start: Begun) {
+    pub fn end_message(&mut self, start: StartOffset) {
         let length = u32::try_from(self.bytes.len().saturating_sub(start.0)).unwrap_or(u32::MAX);
         self.patch(start, &length.to_ne_bytes());
     }
@@ -61,27 +61,27 @@ impl Writer {
     }
 
     /// Begins an attribute that contains other attributes.
-    pub fn begin_nest(&mut self, kind: u16) -> Begun {
+    pub fn begin_nest(&mut self, kind: u16) -> StartOffset {
         self.begin_attribute(kind | NLA_F_NESTED)
     }
 
     /// Begins an attribute. The caller appends the value and calls [`Self::end_attribute`].
-    pub fn begin_attribute(&mut self, kind: u16) -> Begun {
-        let start = Begun(self.bytes.len());
+    pub fn begin_attribute(&mut self, kind: u16) -> StartOffset {
+        let start = StartOffset(self.bytes.len());
         self.bytes.extend_from_slice(&0_u16.to_ne_bytes());
         self.bytes.extend_from_slice(&kind.to_ne_bytes());
         start
     }
 
     /// Ends an attribute by filling in its length and adding padding.
-    pub fn end_attribute(&mut self, start: Begun) {
+    pub fn end_attribute(&mut self, start: StartOffset) {
         let length = u16::try_from(self.bytes.len().saturating_sub(start.0)).unwrap_or(u16::MAX);
         self.patch(start, &length.to_ne_bytes());
         self.bytes
             .resize(self.bytes.len().next_multiple_of(ALIGNMENT), 0);
     }
 
-    fn patch(&mut self, start: Begun, value: &[u8]) {
+    fn patch(&mut self, start: StartOffset, value: &[u8]) {
         let field = self.bytes.get_mut(start.0..);
         if let Some(field) = field.and_then(|rest| rest.get_mut(..value.len())) {
             field.copy_from_slice(value);

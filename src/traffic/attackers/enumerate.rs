@@ -76,7 +76,7 @@ impl Search {
     ) -> Result<Ended, AttackError> {
         self.ask(exchange, ends, unknown_account);
         while self.unknown.is_none() {
-            if let Some(ended) = exchange.over() {
+            if let Some(ended) = exchange.end_reason() {
                 return Ok(ended);
             }
             exchange.wait_for_answer(REFERENCE_WAIT, |exchange, answer, _| {
@@ -88,7 +88,7 @@ impl Search {
         }
         let mut number = options.first;
         loop {
-            if let Some(ended) = exchange.over() {
+            if let Some(ended) = exchange.end_reason() {
                 return Ok(ended);
             }
             self.ask(exchange, ends, number.to_string());

@@ -14,7 +14,7 @@ use sip::Message;
 use super::super::clock;
 use super::super::prng::Prng;
 use super::super::stop::Stop;
-use super::{AttackError, AttackOptions, AttackStats, Ended, FOUND};
+use super::{AttackError, AttackOptions, AttackStats, Ended, MAX_FINDINGS};
 
 /// The maximum number of requests that wait for an answer: some seconds of the fastest tool. Older
 /// ones count as unanswered.
@@ -73,7 +73,7 @@ impl Exchange {
     }
 
     /// Why the attack is over, if it is.
-    pub(super) fn over(&self) -> Option<Ended> {
+    pub(super) fn end_reason(&self) -> Option<Ended> {
         if self.stop.ended() {
             Some(Ended::Stopped)
         } else if self.options.requests <= self.sent {
@@ -132,7 +132,7 @@ impl Exchange {
     }
 
     pub(super) fn note(&mut self, finding: String) {
-        if self.found.len() < FOUND && !self.found.contains(&finding) {
+        if self.found.len() < MAX_FINDINGS && !self.found.contains(&finding) {
             self.found.push(finding);
         }
     }
@@ -175,7 +175,7 @@ impl Exchange {
         }
         let (length, from) = match self.socket.recv_from(&mut buffer) {
             Ok(received) => received,
-            Err(error) if clock::passes(&error) => return Ok(()),
+            Err(error) if clock::is_transient(&error) => return Ok(()),
             Err(error) => return Err(AttackError::Receive(error)),
         };
         if let Ok(message) = sip::parse(buffer.get(..length).unwrap_or_default()) {

@@ -13,7 +13,7 @@ use super::{AttackError, AttackOptions, AttackStats, Ended};
 
 /// The maximum number of kept challenges, and of guesses that wait for their answer. svcrack rarely
 /// has more than a few.
-const KEPT: usize = 64;
+const MAX_SAVED: usize = 64;
 /// How long the guesser waits for a challenge before it asks for another: svcrack's own time.
 const IDLE: Duration = Duration::from_millis(5);
 
@@ -87,7 +87,7 @@ pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackStats, AttackErr
         if guesser.found.is_some() {
             break Ended::Found;
         }
-        if let Some(ended) = exchange.over() {
+        if let Some(ended) = exchange.end_reason() {
             break ended;
         }
         let Some(attempt) = guesser.next(&mut exchange) else {
@@ -163,7 +163,7 @@ impl Guesser<'_> {
         };
         self.recent
             .push_back((attempt.branch.clone(), self.guesses));
-        if self.recent.len() > KEPT {
+        if self.recent.len() > MAX_SAVED {
             self.recent.pop_front();
         }
         self.guesses += 1;
@@ -192,7 +192,7 @@ impl Guesser<'_> {
             _ => {}
         }
         let wants_challenge = match self.options.tool {
-            Tool::Svcrack => self.kept.len() < KEPT,
+            Tool::Svcrack => self.kept.len() < MAX_SAVED,
             Tool::SvcrackOneNonce => self.kept.is_empty(),
             // One transaction at a time: a challenge belongs to the newest one.
             Tool::Fpbx => !is_guess && self.kept.is_empty(),

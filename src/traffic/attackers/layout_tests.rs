@@ -8,7 +8,7 @@ fn ends() -> Ends {
     }
 }
 
-fn kept() -> SavedChallenge {
+fn saved_challenge() -> SavedChallenge {
     SavedChallenge {
         realm: b"pbx.example.net".to_vec(),
         nonce: b"n1".to_vec(),
@@ -48,7 +48,7 @@ fn guess<'a>(challenge: &'a SavedChallenge, password: &'a str, count: u32) -> Gu
 
 #[test]
 fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
-    let challenge = kept();
+    let challenge = saved_challenge();
     let first = svcrack_first(ends(), "1002", "585362028", &mut Prng::new(1));
     assert_eq!(line(&first, "CSeq"), "CSeq: 1 REGISTER");
     assert_eq!(
@@ -73,7 +73,7 @@ fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
 
 #[test]
 fn svcracks_headers_stand_in_its_order() {
-    let challenge = kept();
+    let challenge = saved_challenge();
     let attempt = svcrack_guess(
         ends(),
         "1002",
@@ -103,7 +103,7 @@ fn svcracks_headers_stand_in_its_order() {
 
 #[test]
 fn every_guess_is_right_if_its_password_is() {
-    let challenge = kept();
+    let challenge = saved_challenge();
     for count in [1, 9, 10, 118] {
         let attempts = [
             svcrack_guess(
@@ -125,8 +125,8 @@ fn every_guess_is_right_if_its_password_is() {
             let message = sip::parse(&attempt.datagram).unwrap();
             assert!(message.defects.is_empty(), "{:?}", message.defects);
             let credentials = message.credentials().unwrap();
-            assert!(digest::is_right(&credentials, "x7", "REGISTER"));
-            assert!(!digest::is_right(&credentials, "x8", "REGISTER"));
+            assert!(digest::matches_password(&credentials, "x7", "REGISTER"));
+            assert!(!digest::matches_password(&credentials, "x8", "REGISTER"));
             assert_eq!(
                 message.via().unwrap().branch.unwrap(),
                 attempt.branch.as_bytes()
@@ -172,7 +172,7 @@ fn svmaps_tag_is_the_targets_address() {
 
 #[test]
 fn the_fpbx_agent_keeps_the_rules_of_transactions() {
-    let challenge = kept();
+    let challenge = saved_challenge();
     let first = fpbx(ends(), "1001", 4, None, &mut Prng::new(1));
     let second = fpbx(
         ends(),

@@ -61,14 +61,14 @@ pub struct AttackStats {
     pub unanswered: u64,
     /// Credentials that were refused.
     pub rejected: u64,
-    /// What was found: passwords, accounts or servers. At most [`FOUND`].
+    /// What was found: passwords, accounts or servers. At most [`MAX_FINDINGS`].
     pub found: Vec<String>,
     pub ended: Ended,
     pub milliseconds: u64,
 }
 
 /// The maximum number of findings that are kept: more than a demo has accounts.
-pub const FOUND: usize = 1_000;
+pub const MAX_FINDINGS: usize = 1_000;
 
 /// An error of an attacker.
 #[derive(Debug, thiserror::Error)]

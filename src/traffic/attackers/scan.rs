@@ -30,7 +30,7 @@ pub fn run(options: &ScanOptions, stop: &Stop) -> Result<AttackStats, AttackErro
     let targets = (0..options.rounds).flat_map(|_| options.targets.iter().copied());
     let mut ended = Ended::Done;
     for target in targets {
-        match exchange.over() {
+        match exchange.end_reason() {
             Some(over @ (Ended::Done | Ended::Stopped | Ended::Found | Ended::Hopeless)) => {
                 ended = over;
                 break;

@@ -17,7 +17,7 @@ use super::super::prng::Prng;
 use super::super::rtp::{self, PACKET_TIME};
 use super::super::sdp;
 use super::super::wire::{text, values};
-use super::{FIRST_WAIT, Nonce, PhoneOptions, TRANSMISSIONS, USER_AGENT};
+use super::{FIRST_WAIT, Nonce, PhoneOptions, MAX_TRANSMISSIONS, USER_AGENT};
 
 /// How much longer than planned a callee talks if no BYE comes.
 const OVERTIME: Duration = Duration::from_secs(5);
@@ -125,7 +125,7 @@ impl Line {
         if let Some(mut pending) = self.pending.take_if(|pending| pending.again_at <= now) {
             pending.again_at = now.after(FIRST_WAIT * pending.sent);
             pending.sent += 1;
-            self.pending = (pending.sent <= TRANSMISSIONS).then_some(pending);
+            self.pending = (pending.sent <= MAX_TRANSMISSIONS).then_some(pending);
             return self
                 .pending
                 .as_ref()
@@ -143,7 +143,7 @@ impl Line {
             .voice
             .as_mut()
             .filter(|voice| voice.next <= now)?
-            .speak();
+            .next_audio_packet();
         (self.plan.loss_percent <= self.prng.next_u32() % 100).then_some(packet)
     }
 
@@ -316,7 +316,7 @@ impl Line {
 }
 
 impl Voice {
-    fn speak(&mut self) -> Outgoing {
+    fn next_audio_packet(&mut self) -> Outgoing {
         self.packets = self.packets.wrapping_add(1);
         self.next = self.next.after(PACKET_TIME);
         Outgoing::Audio(self.port, rtp::tone(rtp::PCMU, self.packets, self.source))

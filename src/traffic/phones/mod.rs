@@ -27,7 +27,7 @@ use super::prng::Prng;
 const FIRST_WAIT: Duration = Duration::from_millis(500);
 /// The number of transmissions of one request before the phone gives up until its next
 /// registration.
-const TRANSMISSIONS: u32 = 4;
+const MAX_TRANSMISSIONS: u32 = 4;
 /// The agent of the phones: an honest name from no list of scanners.
 const USER_AGENT: &str = "Yealink SIP-T46U 108.86.0.45";
 
@@ -159,7 +159,7 @@ impl Phone {
         }
         match &mut self.state {
             State::Waiting { until } if *until <= now => datagrams.push(self.ask(Proof::None, now)),
-            State::Asking(pending) if pending.again_at <= now && pending.sent < TRANSMISSIONS => {
+            State::Asking(pending) if pending.again_at <= now && pending.sent < MAX_TRANSMISSIONS => {
                 pending.again_at = now.after(FIRST_WAIT * 2_u32.saturating_pow(pending.sent));
                 pending.sent += 1;
                 datagrams.push(pending.datagram.clone());
@@ -167,7 +167,7 @@ impl Phone {
             State::Asking(pending) if pending.again_at <= now => {
                 self.stats.silences += 1;
                 self.nonce = None;
-                self.rest(false, now);
+                self.wait_for_next_registration(false, now);
             }
             State::Waiting { .. } | State::Asking(_) => {}
         }
@@ -203,7 +203,7 @@ impl Phone {
             (100..=199, _) => None,
             (200..=299, _) => {
                 self.stats.successes += 1;
-                self.rest(true, now);
+                self.wait_for_next_registration(true, now);
                 None
             }
             (401 | 407, Some(challenge)) if proof == Proof::None || challenge.stale => {
@@ -215,13 +215,13 @@ impl Phone {
             _ => {
                 self.stats.refusals += 1;
                 self.nonce = None;
-                self.rest(false, now);
+                self.wait_for_next_registration(false, now);
                 None
             }
         }
     }
 
-    fn rest(&mut self, registered: bool, now: Timestamp) {
+    fn wait_for_next_registration(&mut self, registered: bool, now: Timestamp) {
         self.registered = registered;
         self.state = State::Waiting {
             until: now.after(self.options.interval),

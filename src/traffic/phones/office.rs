@@ -17,7 +17,7 @@ use super::line::{Calls, Line, Outgoing};
 use super::{Phone, PhoneOptions, PhoneStats};
 
 /// The maximum number of phones in an office. Each has a thread that mostly sleeps.
-pub const PHONES: u32 = 500;
+pub const MAX_PHONES: u32 = 500;
 /// The stack size of a phone's thread, which holds one datagram.
 const STACK_BYTES: usize = 256 << 10;
 /// The size of a phone's receive buffer.
@@ -35,7 +35,7 @@ pub struct OfficeOptions {
     pub address: IpAddr,
     /// The first phone's port; the others follow. With 0, the kernel chooses free ports.
     pub first_port: u16,
-    /// The number of phones, at most [`PHONES`].
+    /// The number of phones, at most [`MAX_PHONES`].
     pub phones: u32,
     /// The first account's number; the passwords are those of [`password_of`].
     pub first_account: u32,
@@ -102,7 +102,7 @@ pub fn run(
 #[derive(Debug)]
 pub struct Office {
     registrar: SocketAddr,
-    seats: Vec<PhoneSocket>,
+    phone_sockets: Vec<PhoneSocket>,
 }
 
 impl Office {
@@ -113,7 +113,7 @@ impl Office {
     pub fn open(options: &OfficeOptions, calls: Option<Calls>) -> Result<Self, OfficeError> {
         Ok(Self {
             registrar: options.registrar,
-            seats: seats(options, calls)?,
+            phone_sockets: phone_sockets(options, calls)?,
         })
     }
 
@@ -128,12 +128,12 @@ impl Office {
     ) -> Result<OfficeStats, OfficeError> {
         let result = thread::scope(|scope| {
             let started: Result<Vec<_>, _> = self
-                .seats
+                .phone_sockets
                 .iter()
                 .map(|phone_socket| {
                     let run_phone = || {
                         phone_socket
-                            .sit(self.registrar, stop)
+                            .run_phone(self.registrar, stop)
                             .inspect_err(|_| stop.end())
                     };
                     thread::Builder::new()
@@ -145,7 +145,7 @@ impl Office {
                 .inspect_err(|_| stop.end())
                 .map_err(OfficeError::Start)?;
             while !stop.wait(clock::STOP_CHECK_INTERVAL) {
-                if stop.report_wanted() {
+                if stop.take_report_request() {
                     report(self.stats());
                 }
             }
@@ -161,10 +161,10 @@ impl Office {
     /// What the phones have done so far.
     pub fn stats(&self) -> OfficeStats {
         let mut stats = OfficeStats {
-            phones: self.seats.len() as u32,
+            phones: self.phone_sockets.len() as u32,
             ..OfficeStats::default()
         };
-        for phone_socket in &self.seats {
+        for phone_socket in &self.phone_sockets {
             phone_socket.with_phone(|phone| {
                 stats.registered += u32::from(phone.is_registered());
                 stats.sum.add(phone.stats());
@@ -195,8 +195,8 @@ struct Handset {
     heard: u64,
 }
 
-fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocket>, OfficeError> {
-    if options.phones > PHONES {
+fn phone_sockets(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocket>, OfficeError> {
+    if options.phones > MAX_PHONES {
         return Err(OfficeError::Phones(options.phones));
     }
     let mut prng = clock::prng().map_err(OfficeError::Seed)?;
@@ -273,7 +273,7 @@ impl Handset {
 }
 
 impl PhoneSocket {
-    fn sit(&self, registrar: SocketAddr, stop: &Stop) -> Result<(), OfficeError> {
+    fn run_phone(&self, registrar: SocketAddr, stop: &Stop) -> Result<(), OfficeError> {
         let socket_error = |error| OfficeError::Socket(self.local, error);
         self.socket
             .set_read_timeout(Some(STOP_CHECK_INTERVAL))
@@ -294,7 +294,7 @@ impl PhoneSocket {
             let received = match self.socket.recv_from(&mut buffer) {
                 Ok((length, from)) if from == registrar => buffer.get(..length).unwrap_or_default(),
                 Ok(_stranger) => continue,
-                Err(error) if clock::passes(&error) => continue,
+                Err(error) if clock::is_transient(&error) => continue,
                 Err(error) => return Err(socket_error(error)),
             };
             if let Some(mut handset) = self.handset()

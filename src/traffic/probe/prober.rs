@@ -17,7 +17,7 @@ use super::{ProbeNumber, RunId, datagram};
 
 /// The maximum number of numbers per target: five minutes at the default pace, 12 MB of times for
 /// each target.
-pub const NUMBERS: u32 = 1_500_000;
+pub const MAX_PROBES: u32 = 1_500_000;
 /// The default pace, the resolution of the measurement.
 pub const PACE: Duration = Duration::from_micros(200);
 /// A sender that was delayed for longer than this does not catch up, because a burst would be
@@ -35,7 +35,7 @@ pub struct ProberOptions {
     pub targets: Vec<SocketAddr>,
     /// The interval between two probes.
     pub pace: Duration,
-    /// The maximum number of probes for each target; capped at [`NUMBERS`].
+    /// The maximum number of probes for each target; capped at [`MAX_PROBES`].
     pub numbers: u32,
 }
 
@@ -65,7 +65,7 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
         .map(|target| SentTimes::new(options.run, *target))
         .collect();
     let mut next_send = Instant::now();
-    for number in (0..options.numbers.min(NUMBERS)).map(ProbeNumber) {
+    for number in (0..options.numbers.min(MAX_PROBES)).map(ProbeNumber) {
         // One more number is sent after the stop, and so meets every block that the caller has
         // waited for.
         let is_last = stop.ended();

@@ -10,14 +10,14 @@ use super::report::Arrived;
 use super::{ProbeNumber, RunId, identify};
 
 /// The maximum number of runs; a measurement has about fifty. Later ones are only counted.
-const RUNS: usize = 1_024;
+const MAX_RUNS: usize = 1_024;
 /// Unbroken stretches remembered for a run: every second number lost for six seconds. Later ones
 /// count as lost.
-const STRETCHES: usize = 16_384;
+const MAX_STRETCHES: usize = 16_384;
 /// The size of the receive buffer; a probe has about 350 bytes.
 const DATAGRAM_BYTES: usize = 2_048;
 /// Datagrams that are read after the stop: more than a socket's buffer holds.
-const MOST_WAITING: usize = 65_536;
+const MAX_DRAINED: usize = 65_536;
 
 /// The arrivals of many runs.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ impl Arrivals {
         let Some((run, number)) = identify(datagram) else {
             return false;
         };
-        if !self.runs.contains_key(&run) && self.runs.len() >= RUNS {
+        if !self.runs.contains_key(&run) && self.runs.len() >= MAX_RUNS {
             self.not_recorded += 1;
             return true;
         }
@@ -47,7 +47,7 @@ impl Arrivals {
         let follows = |last: &&mut Stretch| last.to.0.checked_add(1) == Some(number.0);
         if let Some(last) = stretches.last_mut().filter(follows) {
             last.to = number;
-        } else if stretches.len() < STRETCHES {
+        } else if stretches.len() < MAX_STRETCHES {
             stretches.push(Stretch {
                 from: number,
                 to: number,
@@ -63,7 +63,7 @@ impl Arrivals {
     pub(crate) fn observe_waiting(&mut self, socket: &UdpSocket) -> io::Result<()> {
         socket.set_nonblocking(true)?;
         let mut buffer = [0; DATAGRAM_BYTES];
-        for _ in 0..MOST_WAITING {
+        for _ in 0..MAX_DRAINED {
             let Ok(length) = socket.recv(&mut buffer) else {
                 break;
             };
@@ -126,10 +126,10 @@ pub fn run(
             Ok((length, _from)) => {
                 arrivals.observe(buffer.get(..length).unwrap_or_default());
             }
-            Err(error) if clock::passes(&error) => {}
+            Err(error) if clock::is_transient(&error) => {}
             Err(error) => return Err(SinkError::Receive(error)),
         }
-        if stop.report_wanted() {
+        if stop.take_report_request() {
             report(&arrivals.report(address));
         }
     }
@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn what_finds_no_room_is_counted() {
         let mut arrivals = Arrivals::default();
-        let stretches = u32::try_from(STRETCHES).unwrap();
+        let stretches = u32::try_from(MAX_STRETCHES).unwrap();
         arrive(
             &mut arrivals,
             0,
@@ -187,7 +187,7 @@ mod tests {
         );
         assert_eq!(arrivals.not_recorded(), 3);
         arrive(&mut arrivals, 1, [0]);
-        for run in 2..u32::try_from(RUNS).unwrap() + 5 {
+        for run in 2..u32::try_from(MAX_RUNS).unwrap() + 5 {
             arrive(&mut arrivals, run, [0]);
         }
         assert_eq!(arrivals.not_recorded(), 3 + 5);

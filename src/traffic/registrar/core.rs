@@ -25,13 +25,13 @@ use sip::{Credentials, Message, digest};
 use super::super::prng::Prng;
 use super::super::{sdp, wire};
 use super::nonces::{NonceState, Nonces};
-use super::{ACCOUNTS, Incident, RegistrarOptions, RegistrarStats, UnknownUser, WrongPassword};
+use super::{MAX_ACCOUNTS, Incident, RegistrarOptions, RegistrarStats, UnknownUser, WrongPassword};
 
 /// The maximum number of sources whose rejections are counted; later ones are not. A demo has a few
 /// dozen.
-const SOURCES: usize = 65_536;
+const MAX_SOURCES: usize = 65_536;
 /// The maximum number of contacts of one account, such as a person with several phones.
-const CONTACTS: usize = 16;
+const MAX_CONTACTS: usize = 16;
 /// The longest expiry that a phone is granted.
 const LONGEST_BINDING: Duration = Duration::from_secs(3_600);
 /// The name in the Server header.
@@ -101,7 +101,7 @@ enum Verdict {
 impl Registrar {
     /// A registrar without bindings.
     pub fn new(mut options: RegistrarOptions, prng: Prng) -> Self {
-        while options.accounts.len() > ACCOUNTS {
+        while options.accounts.len() > MAX_ACCOUNTS {
             options.accounts.pop_last();
         }
         Self {
@@ -156,7 +156,7 @@ impl Registrar {
             b"INVITE" => self.invite(arrival, &message),
             b"OPTIONS" => self.options(&message),
             b"ACK" => Handled::default(),
-            b"BYE" | b"CANCEL" => plain(&message, 481, "Call/Transaction Does Not Exist"),
+            b"BYE" | b"CANCEL" => plain_response(&message, 481, "Call/Transaction Does Not Exist"),
             _ => Handled::answer(
                 Response::to(&message, 405, "Method Not Allowed").header("Allow", ALLOW),
             ),
@@ -201,7 +201,7 @@ impl Registrar {
         if !self.exists(&account) && self.options.unknown_user == UnknownUser::NotFound {
             return self.not_found(arrival, message, account);
         }
-        match self.judge(message, arrival.at) {
+        match self.authenticate(message, arrival.at) {
             // Another account's password is not valid for this one.
             Verdict::Right(user) if user != account => self.reject(arrival, message, user),
             Verdict::Right(_) => self.bind(arrival, message, account),
@@ -213,7 +213,7 @@ impl Registrar {
 
     fn invite(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
         let callee = wire::text(message.to().map(|to| to.parts().user));
-        match self.judge(message, arrival.at) {
+        match self.authenticate(message, arrival.at) {
             Verdict::Right(_) if self.bindings.contains_key(&callee) => {
                 let phones = self
                     .bindings
@@ -228,12 +228,12 @@ impl Registrar {
                     .map(|phone| phone.source);
                 Handled {
                     callee,
-                    ..plain(message, 480, "Temporarily Unavailable")
+                    ..plain_response(message, 480, "Temporarily Unavailable")
                 }
             }
             Verdict::Right(_) => {
                 self.stats.not_found += 1;
-                plain(message, 404, "Not Found")
+                plain_response(message, 404, "Not Found")
             }
             Verdict::Stale => self.stale(arrival, message),
             Verdict::Wrong { account } => self.reject(arrival, message, account),
@@ -250,7 +250,7 @@ impl Registrar {
         self.options.accounts.contains_key(account)
     }
 
-    fn judge(&self, message: &Message<'_>, now: Timestamp) -> Verdict {
+    fn authenticate(&self, message: &Message<'_>, now: Timestamp) -> Verdict {
         let Some(credentials) = message.credentials() else {
             return Verdict::NoCredentials;
         };
@@ -274,7 +274,7 @@ impl Registrar {
         let password = self.options.accounts.get(account);
         realm_is_ours
             && password.is_some_and(|password| {
-                digest::is_right(credentials, password, &wire::text(method))
+                digest::matches_password(credentials, password, &wire::text(method))
             })
     }
 
@@ -289,7 +289,7 @@ impl Registrar {
         match contact {
             Some(wildcard) if wildcard == "*" => contacts.clear(),
             Some(uri) if expiry.is_zero() => drop(contacts.remove(&uri)),
-            Some(uri) if contacts.len() < CONTACTS || contacts.contains_key(&uri) => {
+            Some(uri) if contacts.len() < MAX_CONTACTS || contacts.contains_key(&uri) => {
                 let Arrival { source, local, at } = arrival;
                 contacts.insert(
                     uri,
@@ -336,7 +336,7 @@ impl Registrar {
             .then(|| self.count_rejection(arrival, account, 404));
         Handled {
             incident,
-            ..plain(message, 404, "Not Found")
+            ..plain_response(message, 404, "Not Found")
         }
     }
 
@@ -361,7 +361,7 @@ impl Registrar {
     fn count_rejection(&mut self, arrival: Arrival, account: String, status: u16) -> Incident {
         self.stats.rejected += 1;
         let source = arrival.source.ip();
-        let has_room = self.rejections.len() < SOURCES || self.rejections.contains_key(&source);
+        let has_room = self.rejections.len() < MAX_SOURCES || self.rejections.contains_key(&source);
         let count = if has_room {
             let count = self.rejections.entry(source).or_default();
             *count += 1;
@@ -380,7 +380,7 @@ impl Registrar {
 
     fn challenge(&mut self, message: &Message<'_>, extra: &str, now: Timestamp) -> Response {
         let realm = &self.options.realm;
-        let nonce = self.nonces.give(&mut self.prng, now);
+        let nonce = self.nonces.issue(&mut self.prng, now);
         let value = format!(
             "Digest realm=\"{realm}\", nonce=\"{nonce}\", qop=\"auth\", algorithm=MD5{extra}"
         );
@@ -404,7 +404,7 @@ impl Handled {
     }
 }
 
-fn plain(message: &Message<'_>, status: u16, reason: &str) -> Handled {
+fn plain_response(message: &Message<'_>, status: u16, reason: &str) -> Handled {
     Handled::answer(Response::to(message, status, reason).header("Server", SERVER))
 }
 

@@ -109,7 +109,7 @@ fn status(answer: &[u8]) -> u16 {
     sip::parse(answer).unwrap().status().unwrap()
 }
 
-const RIGHT: (&str, &str) = ("1001", "Kx7-1001-vQ");
+const CORRECT_LOGIN: (&str, &str) = ("1001", "Kx7-1001-vQ");
 
 #[test]
 fn a_challenge_is_answered_and_the_phone_is_bound_until_its_time_is_over() {
@@ -118,7 +118,7 @@ fn a_challenge_is_answered_and_the_phone_is_bound_until_its_time_is_over() {
     assert_eq!((status(&challenge), incident), (401, None));
     assert!(!sip::parse(&challenge).unwrap().challenge().unwrap().stale);
     let nonce = fixture.nonce();
-    let (answer, incident) = fixture.with_credentials(RIGHT, &nonce);
+    let (answer, incident) = fixture.with_credentials(CORRECT_LOGIN, &nonce);
     assert_eq!(status(&answer), 200);
     assert!(matches!(incident, Some(Incident::Registered { account, .. }) if account == "1001"));
     assert!(
@@ -168,7 +168,7 @@ fn an_old_nonce_is_stale_only_if_the_password_was_right() {
     let mut fixture = Fixture::new(|_| {});
     let nonce = fixture.nonce();
     fixture.now = fixture.now.after(Duration::from_secs(300));
-    for (login, stale) in [(RIGHT, true), (("1001", "secret"), false)] {
+    for (login, stale) in [(CORRECT_LOGIN, true), (("1001", "secret"), false)] {
         let (answer, incident) = fixture.with_credentials(login, &nonce);
         assert_eq!(
             sip::parse(&answer).unwrap().challenge().unwrap().stale,
@@ -224,7 +224,7 @@ fn a_contact_can_be_taken_back_alone_or_with_all_others() {
     let mut fixture = Fixture::new(|_| {});
     let mut register = |contact: &str| {
         let nonce = fixture.nonce();
-        let value = authorization("REGISTER", RIGHT, &nonce);
+        let value = authorization("REGISTER", CORRECT_LOGIN, &nonce);
         let (answer, _) = fixture.request(
             "REGISTER",
             "1001",
@@ -241,10 +241,10 @@ fn a_contact_can_be_taken_back_alone_or_with_all_others() {
     assert_eq!(register("<sip:1001@192.0.2.50:2>;expires=60"), 2);
     assert_eq!(register("<sip:1001@192.0.2.50:1>"), 1);
     assert_eq!(register("*"), 0);
-    for port in 0..CONTACTS + 5 {
+    for port in 0..MAX_CONTACTS + 5 {
         register(&format!("<sip:1001@192.0.2.50:{port}>;expires=60"));
     }
-    assert_eq!(register("<sip:1001@192.0.2.50:99>"), CONTACTS);
+    assert_eq!(register("<sip:1001@192.0.2.50:99>"), MAX_CONTACTS);
 }
 
 #[test]
@@ -264,8 +264,8 @@ fn other_methods_get_their_answers() {
 fn a_call_without_audio_is_not_connected() {
     let mut fixture = Fixture::new(|_| {});
     let nonce = fixture.nonce();
-    fixture.with_credentials(RIGHT, &nonce);
-    let value = authorization("INVITE", RIGHT, &nonce);
+    fixture.with_credentials(CORRECT_LOGIN, &nonce);
+    let value = authorization("INVITE", CORRECT_LOGIN, &nonce);
     for (callee, expected) in [("1001", 480), ("1002", 404)] {
         let (answer, incident) =
             fixture.request("INVITE", callee, &[("Proxy-Authorization", &value)]);
@@ -307,7 +307,7 @@ fn keep_alives_and_junk_are_counted_and_never_answered() {
 fn bound_phones_are_asked_whether_they_are_alive() {
     let mut fixture = Fixture::new(|options| options.qualify = Some(Duration::from_secs(30)));
     let nonce = fixture.nonce();
-    fixture.with_credentials(RIGHT, &nonce);
+    fixture.with_credentials(CORRECT_LOGIN, &nonce);
     let due_requests = fixture.registrar.due(fixture.now);
     let [request] = &due_requests[..] else {
         panic!("{due_requests:?}")

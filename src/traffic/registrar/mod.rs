@@ -23,7 +23,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of accounts; a demo has a few hundred.
-pub const ACCOUNTS: usize = 10_000;
+pub const MAX_ACCOUNTS: usize = 10_000;
 
 /// The response to a wrong password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub enum UnknownUser {
 pub struct RegistrarOptions {
     /// The realm of its challenges.
     pub realm: String,
-    /// User names and passwords; those beyond [`ACCOUNTS`] do not exist.
+    /// User names and passwords; those beyond [`MAX_ACCOUNTS`] do not exist.
     pub accounts: BTreeMap<String, String>,
     pub wrong_password: WrongPassword,
     pub unknown_user: UnknownUser,

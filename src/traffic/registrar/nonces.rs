@@ -9,7 +9,7 @@ use super::super::prng::Prng;
 
 /// Nonces remembered: half a minute of the fastest guesser known (2,249 a second). The oldest is
 /// forgotten first, and then counts as stale, as after a restart.
-const NONCES: usize = 65_536;
+const MAX_NONCES: usize = 65_536;
 
 /// Whether a nonce in credentials is still valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,11 +38,11 @@ impl Nonces {
     }
 
     /// Issues a new nonce.
-    pub(super) fn give(&mut self, prng: &mut Prng, now: Timestamp) -> String {
+    pub(super) fn issue(&mut self, prng: &mut Prng, now: Timestamp) -> String {
         let nonce = prng.hex_32();
         self.expiry.insert(nonce.clone(), now.after(self.lifetime));
         self.order.push_back(nonce.clone());
-        if self.order.len() > NONCES
+        if self.order.len() > MAX_NONCES
             && let Some(oldest) = self.order.pop_front()
         {
             self.expiry.remove(&oldest);
@@ -67,8 +67,8 @@ mod tests {
         let mut nonces = Nonces::new(Duration::from_secs(5));
         let mut prng = Prng::new(1);
         let start = Timestamp::from_seconds(100);
-        let nonce = nonces.give(&mut prng, start);
-        assert_ne!(nonce, nonces.give(&mut prng, start));
+        let nonce = nonces.issue(&mut prng, start);
+        assert_ne!(nonce, nonces.issue(&mut prng, start));
         assert_eq!(
             nonces.state_of(&nonce, start.after(Duration::from_secs(4))),
             NonceState::Fresh
@@ -84,13 +84,13 @@ mod tests {
     fn the_oldest_is_forgotten_when_the_table_is_full() {
         let mut nonces = Nonces::new(Duration::from_secs(5));
         let mut prng = Prng::new(1);
-        let first = nonces.give(&mut prng, Timestamp::ZERO);
-        let second = nonces.give(&mut prng, Timestamp::ZERO);
-        for _ in 1..NONCES {
-            nonces.give(&mut prng, Timestamp::ZERO);
+        let first = nonces.issue(&mut prng, Timestamp::ZERO);
+        let second = nonces.issue(&mut prng, Timestamp::ZERO);
+        for _ in 1..MAX_NONCES {
+            nonces.issue(&mut prng, Timestamp::ZERO);
         }
         assert_eq!(nonces.state_of(&first, Timestamp::ZERO), NonceState::Stale);
         assert_eq!(nonces.state_of(&second, Timestamp::ZERO), NonceState::Fresh);
-        assert_eq!((nonces.order.len(), nonces.expiry.len()), (NONCES, NONCES));
+        assert_eq!((nonces.order.len(), nonces.expiry.len()), (MAX_NONCES, MAX_NONCES));
     }
 }

@@ -19,7 +19,7 @@ use super::{Incident, RegistrarOptions, RegistrarStats};
 
 /// The maximum number of addresses that one registrar listens on: IPv4 and IPv6 of a few
 /// interfaces.
-const SOCKETS: usize = 8;
+const MAX_SOCKETS: usize = 8;
 /// The size of the receive buffer, far more than any SIP message of the demo needs.
 const DATAGRAM_BYTES: usize = 16 << 10;
 /// How often the bindings are checked for due work.
@@ -83,7 +83,7 @@ impl RegistrarServer {
         options: RegistrarOptions,
         tap: Option<Tap>,
     ) -> Result<Self, ServerError> {
-        if listen.is_empty() || listen.len() > SOCKETS {
+        if listen.is_empty() || listen.len() > MAX_SOCKETS {
             return Err(ServerError::Addresses(listen.len()));
         }
         if let Some(address) = listen.iter().find(|address| address.ip().is_unspecified()) {
@@ -150,7 +150,7 @@ impl RegistrarServer {
                 .collect();
             while !stop.wait(HOUSEKEEPING) {
                 self.send_due();
-                if stop.report_wanted() {
+                if stop.take_report_request() {
                     self.report(&on_report);
                 }
             }
@@ -167,12 +167,12 @@ impl RegistrarServer {
 
     /// How many phones are registered.
     pub fn bound(&self) -> usize {
-        held(&self.registrar).bound(clock::now())
+        lock_ignoring_poison(&self.registrar).bound(clock::now())
     }
 
     /// Statistics since the start.
     pub fn stats(&self) -> RegistrarStats {
-        held(&self.registrar).stats()
+        lock_ignoring_poison(&self.registrar).stats()
     }
 
     fn serve(
@@ -185,7 +185,7 @@ impl RegistrarServer {
         while !stop.ended() {
             let (length, source) = match port.socket.recv_from(&mut buffer) {
                 Ok(received) => received,
-                Err(error) if clock::passes(&error) => continue,
+                Err(error) if clock::is_transient(&error) => continue,
                 Err(error) => return Err(ServerError::Receive(port.local, error)),
             };
             let datagram = buffer.get(..length).unwrap_or_default();
@@ -195,11 +195,11 @@ impl RegistrarServer {
                 at: clock::now(),
             };
             self.record(arrival.at, (source, port.local), datagram);
-            if !held(&port.probes).observe(datagram) && !self.pass(port, arrival, datagram) {
+            if !lock_ignoring_poison(&port.probes).observe(datagram) && !self.pass(port, arrival, datagram) {
                 self.answer(port, arrival, datagram, on_report);
             }
         }
-        held(&port.probes)
+        lock_ignoring_poison(&port.probes)
             .observe_waiting(&port.socket)
             .map_err(|error| ServerError::Receive(port.local, error))
     }
@@ -207,7 +207,7 @@ impl RegistrarServer {
     /// Forwards a message of a call to the call's other phone. Returns false if it belongs to no
     /// call.
     fn pass(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
-        let Some((message, phone)) = held(&port.calls).pass(arrival, datagram) else {
+        let Some((message, phone)) = lock_ignoring_poison(&port.calls).pass(arrival, datagram) else {
             return false;
         };
         self.record(clock::now(), (port.local, phone), &message);
@@ -222,8 +222,8 @@ impl RegistrarServer {
         datagram: &[u8],
         on_report: &(impl Fn(Report) + Sync),
     ) {
-        let handled = held(&self.registrar).handle(arrival, datagram);
-        let connect = |callee| held(&port.calls).connect(datagram, arrival.source, callee);
+        let handled = lock_ignoring_poison(&self.registrar).handle(arrival, datagram);
+        let connect = |callee| lock_ignoring_poison(&port.calls).connect(datagram, arrival.source, callee);
         if handled.callee.and_then(connect).is_some() && self.pass(port, arrival, datagram) {
             return;
         }
@@ -241,7 +241,7 @@ impl RegistrarServer {
 
     fn send_due(&self) {
         let now = clock::now();
-        for request in held(&self.registrar).due(now) {
+        for request in lock_ignoring_poison(&self.registrar).due(now) {
             let Some(port) = self.ports.iter().find(|port| port.local == request.local) else {
                 continue;
             };
@@ -261,7 +261,7 @@ impl RegistrarServer {
     fn report(&self, on_report: &impl Fn(Report)) {
         on_report(Report::Stats(self.stats()));
         for port in &self.ports {
-            for arrived in held(&port.probes).report(port.local) {
+            for arrived in lock_ignoring_poison(&port.probes).report(port.local) {
                 on_report(Report::Arrived(arrived));
             }
         }
@@ -283,7 +283,7 @@ impl Port {
     }
 }
 
-fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
     // A thread that panicked is reported when it is joined, and the state is consistent after every
     // step.
     lock.lock().unwrap_or_else(PoisonError::into_inner)

@@ -98,7 +98,7 @@ impl Call {
             let from = Arc::clone(&from.audio);
             let to = Arc::clone(&to.audio);
             let stop = stop.clone();
-            thread::Builder::new().spawn(move || carry(&from, &to, &stop))
+            thread::Builder::new().spawn(move || relay_audio(&from, &to, &stop))
         };
         let carriers = [start(&caller, &callee)?, start(&callee, &caller)?];
         Ok(Self {
@@ -184,7 +184,7 @@ impl Leg {
 }
 
 /// Relays one direction of a call's audio.
-fn carry(from: &UdpSocket, to: &UdpSocket, stop: &Stop) {
+fn relay_audio(from: &UdpSocket, to: &UdpSocket, stop: &Stop) {
     let mut packet = [0; PACKET_BYTES];
     let mut silent_waits = 0;
     while !stop.ended() && silent_waits < MAX_SILENT_WAITS {

@@ -11,7 +11,7 @@ use super::*;
 use crate::wire::text;
 
 const PASSWORD: &str = "Kx7-199-vQ";
-const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Flaw {
@@ -59,7 +59,7 @@ fn each_fault_is_named_and_a_wrong_password_is_tried_once() {
 
 /// The result, and the requests with credentials that the server has seen.
 fn call_server(flaw: Flaw, password: &str) -> (TestCall, Vec<String>) {
-    let [signalling, audio] = [(); 2].map(|()| clock::udp(SocketAddr::new(HERE, 0)).unwrap());
+    let [signalling, audio] = [(); 2].map(|()| clock::udp(SocketAddr::new(LOOPBACK, 0)).unwrap());
     let is_over = AtomicBool::new(false);
     let serve = |socket: &UdpSocket, respond: &mut dyn FnMut(&[u8]) -> Vec<Vec<u8>>| {
         let mut buffer = [0; 2_048];
@@ -83,7 +83,7 @@ fn call_server(flaw: Flaw, password: &str) -> (TestCall, Vec<String>) {
         });
         let server = signalling.local_addr().unwrap();
         let result = call(&Caller {
-            from: HERE,
+            from: LOOPBACK,
             server,
             account: "199",
             password,
@@ -124,7 +124,7 @@ fn answer(
         return vec![challenge];
     };
     let branch = text(request.branch());
-    if credentials.nonce != Some(b"2") || !digest::is_right(&credentials, PASSWORD, &method) {
+    if credentials.nonce != Some(b"2") || !digest::matches_password(&credentials, PASSWORD, &method) {
         requests.push((branch, "wrong password".to_owned()));
         return vec![challenge];
     }

@@ -155,7 +155,7 @@ impl<'a> UserAgent<'a> {
             Duration::ZERO,
         )?;
         let message = datagram.and_then(|datagram| sip::parse(datagram).ok());
-        message.map_or(Ok(()), |message| self.take_unasked(dialog, &message))
+        message.map_or(Ok(()), |message| self.handle_unsolicited(dialog, &message))
     }
 
     /// Sends a request, and once more with credentials if it is challenged.
@@ -232,7 +232,7 @@ impl<'a> UserAgent<'a> {
             {
                 return Ok(Some(datagram.to_vec()));
             }
-            self.take_unasked(dialog, &message)?;
+            self.handle_unsolicited(dialog, &message)?;
         }
     }
 
@@ -272,7 +272,7 @@ impl<'a> UserAgent<'a> {
 
     /// Handles an unsolicited message. A server checks a new contact with OPTIONS, sends NOTIFY,
     /// and may renew or end the call.
-    fn take_unasked(&self, dialog: &mut Dialog, message: &Message<'_>) -> io::Result<()> {
+    fn handle_unsolicited(&self, dialog: &mut Dialog, message: &Message<'_>) -> io::Result<()> {
         let is_of_dialog = message.call_id() == Some(dialog.id.as_bytes());
         let Some(method) = message.method() else {
             let is_answer =

@@ -7,7 +7,7 @@ use std::path::Path;
 use super::Cluster;
 use crate::support::wait_until;
 
-const MOST_BYTES: u64 = 64_000_000;
+const MAX_BYTES: u64 = 64_000_000;
 /// The number of spare files that the log and the spool each keep.
 const SPARES: usize = 2;
 
@@ -25,7 +25,7 @@ fn a_new_host_takes_at_most_64_mb_with_its_spares_and_its_reserve() {
     assert!(cluster.term(0).success());
     let bytes = bytes_of(&data);
     assert!(
-        bytes <= MOST_BYTES,
+        bytes <= MAX_BYTES,
         "the data directory takes {bytes} bytes"
     );
 }

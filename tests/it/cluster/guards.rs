@@ -15,7 +15,7 @@ use crate::wire_cluster::binary;
 #[test]
 fn a_sensor_only_host_reports_and_changes_nothing() {
     let mut cluster = Cluster::start(1);
-    let token = cluster.says(0, &["cluster", "token", "add", "--role", "sensor-only"]);
+    let token = cluster.output_text(0, &["cluster", "token", "add", "--role", "sensor-only"]);
     assert!(cluster.join(token.trim(), 0, "sensor").status.success());
     cluster.configure(1, |text| {
         text.replace("[console]\n", "[console]\nplain = true\n")
@@ -90,15 +90,15 @@ fn a_witness_is_the_third_vote_and_never_has_the_authoritys_key() {
     wait_until("all vote", || {
         cluster.folder(2).join("ca.key").exists()
             && cluster
-                .says(0, &["cluster", "status"])
+                .output_text(0, &["cluster", "status"])
                 .contains("follower (witness)")
     });
-    let pools = cluster.says(0, &["storage", "list"]);
+    let pools = cluster.output_text(0, &["storage", "list"]);
     assert!(
         pools.contains("second") && !pools.contains("witness"),
         "{pools}"
     );
-    assert!(cluster.says(1, &["doctor"]).contains("needs no pool"));
+    assert!(cluster.output_text(1, &["doctor"]).contains("needs no pool"));
 
     cluster.kill9(0);
     wait_until("the other host leads", || {
@@ -201,13 +201,13 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
         ])),
         ""
     );
-    assert!(cluster.says(0, &["doctor"]).contains("good     secrets"));
+    assert!(cluster.output_text(0, &["doctor"]).contains("good     secrets"));
 
     let exposed_files = ["host.key", "ca.key", "palisade.toml", "data/metrics-token"];
     for name in exposed_files.iter() {
         chmod(&cluster.folder(0).join(name), 0o644);
     }
-    let doctor = cluster.says(0, &["doctor"]);
+    let doctor = cluster.output_text(0, &["doctor"]);
     assert!(
         exposed_files.iter().all(|name| doctor.contains(name)),
         "{doctor}"
@@ -262,7 +262,7 @@ fn a_url_with_a_password_enters_no_log_and_an_inside_webhook_is_warned_of() {
         &["feeds", "add", "t1", &url][..],
         &["settings", "webhook", &url],
     ] {
-        let printed = cluster.says(0, arguments);
+        let printed = cluster.output_text(0, arguments);
         assert!(
             printed.contains("must not hold a user or password") && !printed.contains("hunter2"),
             "{printed}"
@@ -271,12 +271,12 @@ fn a_url_with_a_password_enters_no_log_and_an_inside_webhook_is_warned_of() {
     assert!(!(cluster.dump(0) + &cluster.log(0)).contains("hunter2"));
     assert!(
         cluster
-            .says(0, &["settings", "webhook", &format!("https://{unused}/")])
+            .output_text(0, &["settings", "webhook", &format!("https://{unused}/")])
             .contains("outside.allow")
     );
     wait_until("the status says so", || {
         cluster
-            .says(0, &["cluster", "status"])
+            .output_text(0, &["cluster", "status"])
             .contains("outside.allow")
     });
 }

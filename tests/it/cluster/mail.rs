@@ -405,11 +405,11 @@ fn mails_wait_for_their_server_and_their_mailbox() {
         cluster.run(0, "mail queue").contains("the server says 535")
     });
     assert_has(
-        &cluster.says(0, &["doctor"]),
+        &cluster.output_text(0, &["doctor"]),
         &["mails wait (`palisade mail queue`): the server says 535"],
     );
     assert_has(
-        &cluster.says(0, &["status"]),
+        &cluster.output_text(0, &["status"]),
         &["mails wait, since the mail server takes none"],
     );
     assert!(
@@ -427,7 +427,7 @@ fn mails_wait_for_their_server_and_their_mailbox() {
         &cluster.run(0, "mail queue"),
         &["550 5.1.1 No such mailbox"],
     );
-    assert_has(&cluster.says(0, &["doctor"]), &["1 mail has failed"]);
+    assert_has(&cluster.output_text(0, &["doctor"]), &["1 mail has failed"]);
     let attempts = cluster.message_to(0, gone)["attempts"].as_u64();
     fs::remove_file(server.file("full")).unwrap();
     cluster.run(0, "mail retry");
@@ -483,7 +483,7 @@ fn kill_the_sender(
     // An election may interrupt either command, so each is repeated until it shows its effect.
     wait_until("the user exists", || {
         cluster
-            .says(0, &["user", "add", to, "--role", "viewer", "--no-mail"])
+            .output_text(0, &["user", "add", to, "--role", "viewer", "--no-mail"])
             .contains("exists already")
     });
     fs::write(server.file(moment), "").unwrap();

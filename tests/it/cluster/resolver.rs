@@ -9,7 +9,7 @@ use crate::hostnames::with_resolver;
 use crate::support::{Scratch, may_make_namespaces, not_run, start_dnsmasq};
 
 /// A loopback address for the name server.
-const SERVER: &str = "127.0.0.78";
+const NAME_SERVER: &str = "127.0.0.78";
 
 #[test]
 fn a_server_is_found_without_the_name_server_and_a_reload_asks_again() {
@@ -27,12 +27,12 @@ fn a_server_is_found_without_the_name_server_and_a_reload_asks_again() {
     let scratch = Scratch::new("resolver");
     fs::write(
         scratch.path().join("resolv.conf"),
-        format!("nameserver {SERVER}\n"),
+        format!("nameserver {NAME_SERVER}\n"),
     )
     .unwrap();
     let name_server = |address: &str| {
         let arguments = [
-            format!("--listen-address={SERVER}"),
+            format!("--listen-address={NAME_SERVER}"),
             format!("--host-record=files.example.net,{address}"),
         ];
         start_dnsmasq(
@@ -52,7 +52,7 @@ fn a_server_is_found_without_the_name_server_and_a_reload_asks_again() {
     cluster.restart_as(0, serve);
     cluster.wait_until_whole();
     let check = |expected: &str| {
-        let printed = cluster.says(0, &["geo", "update"]);
+        let printed = cluster.output_text(0, &["geo", "update"]);
         assert!(printed.contains(expected), "{expected}: {printed}");
         printed
     };

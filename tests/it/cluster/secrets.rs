@@ -95,7 +95,7 @@ fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
             .all(|host| has_one_key(&cluster, host) && keys(&cluster, host) != of_ada)
     });
     wait_until("the sensor knows the user", || {
-        cluster.says(3, &["user", "list"]).contains("bob@")
+        cluster.output_text(3, &["user", "list"]).contains("bob@")
     });
     assert!(keys(&cluster, 3).is_empty() && !cluster.folder(3).join("secrets.key").exists());
     cluster.sign_in(down, "bob@example.com", None).unwrap();
@@ -112,7 +112,7 @@ fn passwords_survive_a_forced_recovery_and_a_lost_key_is_reported() {
     fs::rename(&key, &backup).unwrap();
     cluster.restart(0);
     wait_until("the doctor reports it", || {
-        cluster.says(0, &["doctor"]).contains("restore secrets.key")
+        cluster.output_text(0, &["doctor"]).contains("restore secrets.key")
     });
     cluster.sign_in(0, ADA, None).unwrap_err();
     fs::rename(&backup, &key).unwrap();

@@ -60,7 +60,7 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
     assert_eq!(cluster.answer_as("console.example.net"), "HTTP/1.1 200 OK");
     let is_exempt = || {
         cluster
-            .says(0, &["explain", "198.51.100.7", "--format", "json"])
+            .output_text(0, &["explain", "198.51.100.7", "--format", "json"])
             .contains("198.51.100.0/24")
     };
     wait_until("the network is exempt", is_exempt);
@@ -110,7 +110,7 @@ fn a_reload_shows_a_new_certificate_and_keeps_the_old_one_if_the_key_does_not_fi
     assert!(is_shown());
     assert!(
         cluster
-            .says(0, &["check"])
+            .output_text(0, &["check"])
             .contains("the key does not fit the certificate")
     );
 }
@@ -139,7 +139,7 @@ fn a_host_starts_although_it_has_renewed_the_key_of_the_consoles_certificate() {
     assert!(cluster.log(0).contains("give console.key a key of its own"));
     assert!(
         cluster
-            .says(0, &["check"])
+            .output_text(0, &["check"])
             .contains("the key does not fit the certificate")
     );
 }
@@ -313,10 +313,10 @@ fn a_check_names_each_wrong_key_and_starts_nothing() {
     assert!(checked.status.success(), "{checked:?}");
     assert!(
         cluster
-            .says(0, &["check"])
+            .output_text(0, &["check"])
             .contains("off      syslog     the audit log is not sent")
     );
-    let doctor = cluster.says(0, &["doctor"]);
+    let doctor = cluster.output_text(0, &["doctor"]);
     assert!(
         doctor.contains("made at the first start") && !doctor.contains("bad      disk"),
         "{doctor}"
@@ -329,7 +329,7 @@ fn a_check_names_each_wrong_key_and_starts_nothing() {
         text.replace("\"host.key\"", "'ca.key'")
             + "[geo]\ndatabase = 'ca.pem'\n[syslog]\nserver = 'localhost'\nca = 'none.pem'\n"
     });
-    let printed = cluster.says(0, &["check"]);
+    let printed = cluster.output_text(0, &["check"]);
     for expected in [
         "cluster.certificate and cluster.key: the key does not fit",
         "cluster.listen: 192.0.2.1 is not an address of this machine",
@@ -351,10 +351,10 @@ fn a_feature_without_its_address_is_off_and_says_why() {
     cluster.wait_until_whole();
     assert!(
         cluster
-            .says(0, &["geo", "update"])
+            .output_text(0, &["geo", "update"])
             .contains("are off: geo.url is empty")
     );
-    let doctor = cluster.says(0, &["doctor"]);
+    let doctor = cluster.output_text(0, &["doctor"]);
     for feature in ["geo-update", "webhook", "mail", "licence"] {
         assert!(doctor.contains(&format!("off      {feature}")), "{doctor}");
     }

@@ -20,7 +20,7 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
         .contains("wrong_password")
     );
     let sessions = [0, 1, 2].map(|host| sign_in(&cluster, host));
-    let listed = |cluster: &Cluster| cluster.says(1, &["user", "sessions"]);
+    let listed = |cluster: &Cluster| cluster.output_text(1, &["user", "sessions"]);
     wait_until("a host lists all three", || {
         listed(&cluster).matches("from 127.0.0.1").count() == 3
     });
@@ -115,7 +115,7 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
 /// Returns the headers of the new session's requests.
 pub(super) fn sign_in(cluster: &Cluster, host: usize) -> String {
     let body =
-        serde_json::json!({ "password": cluster.says(host, &["user", "one-time-password"]) });
+        serde_json::json!({ "password": cluster.output_text(host, &["user", "one-time-password"]) });
     headers_of(&send(
         cluster,
         host,

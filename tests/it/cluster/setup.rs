@@ -168,7 +168,7 @@ fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
 #[test]
 fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
     let mut cluster = Cluster::start(1);
-    let printed = cluster.says(0, &["cluster", "token", "add", "--hosts", "2"]);
+    let printed = cluster.output_text(0, &["cluster", "token", "add", "--hosts", "2"]);
     let line = printed.split('\'').nth(1).unwrap();
     let join = |machine: &Machine, name: &str| {
         let address = free_address().to_string();
@@ -259,7 +259,7 @@ fn a_host_that_has_run_moves_with_its_blocks_and_passwords() {
     assert_eq!(cluster.data(0), machine.path("var/data"));
     cluster.restart(0);
     cluster.wait_for_leader(0);
-    assert!(cluster.says(0, &["blocks"]).contains("203.0.113.7"));
+    assert!(cluster.output_text(0, &["blocks"]).contains("203.0.113.7"));
     cluster.sign_in(0, ADA, None).unwrap();
 }
 

@@ -54,7 +54,7 @@ fn wrong_keys_times_and_accounts_open_nothing() {
         (["4h", "*"], "not the name of an account"),
     ] {
         let [time, user] = arguments;
-        let printed = cluster.says(
+        let printed = cluster.output_text(
             0,
             &[
                 "support",

@@ -12,10 +12,10 @@ const TWO_MACHINES: &str = "two machines have this host's identity";
 #[test]
 fn a_copy_at_another_address_is_refused_even_if_it_starts_first() {
     let mut cluster = with_a_copy_of(2);
-    is_refused(&mut cluster, "was copied or moved");
+    assert_copy_refused(&mut cluster, "was copied or moved");
     block(&cluster, 0, 2);
     cluster.restart(2);
-    goes_on(&cluster, 2);
+    assert_original_continues(&cluster, 2);
 }
 
 #[test]
@@ -29,10 +29,10 @@ fn a_copy_that_does_not_know_it_has_moved_is_refused_and_stays_out() {
             (0..3).all(|other| cluster.status_of(original, other)["status"] == "active")
         });
         block(&cluster, original, 2);
-        is_refused(&mut cluster, "is connected already");
-        goes_on(&cluster, original);
+        assert_copy_refused(&mut cluster, "is connected already");
+        assert_original_continues(&cluster, original);
         cluster.kill9(original);
-        is_refused(&mut cluster, "data/twin");
+        assert_copy_refused(&mut cluster, "data/twin");
     }
 }
 
@@ -77,11 +77,11 @@ fn block(cluster: &Cluster, host: usize, number: u8) {
     });
 }
 
-fn is_refused(cluster: &mut Cluster, reason: &str) {
+fn assert_copy_refused(cluster: &mut Cluster, reason: &str) {
     let before = cluster.log(COPY).len();
     cluster.restart(COPY);
     wait_until("the copy exits", || {
-        cluster.ended(COPY).is_some_and(|status| !status.success())
+        cluster.exit_status(COPY).is_some_and(|status| !status.success())
     });
     let new_log = &cluster.log(COPY)[before..];
     assert!(
@@ -90,13 +90,13 @@ fn is_refused(cluster: &mut Cluster, reason: &str) {
     );
 }
 
-fn goes_on(cluster: &Cluster, original: usize) {
+fn assert_original_continues(cluster: &Cluster, original: usize) {
     wait_until("the original names the copy", || {
         cluster.log(original).contains(TWO_MACHINES)
     });
     wait_until("other hosts show it", || {
         cluster
-            .says(1, &["cluster", "status"])
+            .output_text(1, &["cluster", "status"])
             .contains(TWO_MACHINES)
     });
     block(cluster, original, 3);

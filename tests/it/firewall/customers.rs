@@ -8,7 +8,7 @@ use log_format::event::{GeoPolicy, GeoProtection};
 use projections::plan::customers::CustomerRules;
 use projections::spans::AddressRange;
 
-use super::world::{HERE, WIRE, isolated, nft, on_devices};
+use super::world::{LOCAL_ADDRESSES, WIRE, isolated, nft, on_devices};
 use super::{HOUR, NOW, ip, open, open_with};
 
 const fn only(address: IpAddr) -> AddressRange {
@@ -53,15 +53,15 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
                 ..Desired::default()
             };
             load(&mut firewall, &with_systems(&["10.77.0.9", "fd77::9"]));
-            world.is_dropped(
+            world.assert_dropped(
                 &mut firewall,
                 blocked,
                 5060,
                 &format!("partly_blocked{family}"),
             );
-            world.passes(denied, 5060);
+            world.assert_passes(denied, 5060);
 
-            let mut desired = with_systems(&HERE);
+            let mut desired = with_systems(&LOCAL_ADDRESSES);
             load(&mut firewall, &desired);
             nft(&[
                 "flush",
@@ -71,8 +71,8 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
                 "partition_city_bank",
             ]);
             load(&mut firewall, &desired);
-            world.passes(blocked, 5060);
-            world.is_dropped(
+            world.assert_passes(blocked, 5060);
+            world.assert_dropped(
                 &mut firewall,
                 denied,
                 12_000,
@@ -81,7 +81,7 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
 
             desired.denied.insert(ip(blocked).into());
             load(&mut firewall, &desired);
-            world.is_dropped(&mut firewall, blocked, 5060, &format!("denied{family}"));
+            world.assert_dropped(&mut firewall, blocked, 5060, &format!("denied{family}"));
             load(
                 &mut firewall,
                 &Desired {
@@ -89,8 +89,8 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
                     ..Desired::default()
                 },
             );
-            world.is_dropped(&mut firewall, blocked, 5060, &format!("blocked{family}"));
-            world.passes(denied, 5060);
+            world.assert_dropped(&mut firewall, blocked, 5060, &format!("blocked{family}"));
+            world.assert_passes(denied, 5060);
         }
     });
 }
@@ -118,7 +118,7 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
             let acme = CustomerRules {
                 geo,
                 allowed: vec![only(ip("10.77.0.4"))],
-                ..rules("acme", &HERE)
+                ..rules("acme", &LOCAL_ADDRESSES)
             };
             load(
                 &mut firewall,
@@ -127,9 +127,9 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
                     ..Desired::default()
                 },
             );
-            world.is_dropped(&mut firewall, dropped, 5060, "partition_countries4");
+            world.assert_dropped(&mut firewall, dropped, 5060, "partition_countries4");
             for source in [passing, "10.77.0.4", "10.77.1.2"] {
-                world.passes(source, 5060);
+                world.assert_passes(source, 5060);
             }
         }
     });

@@ -7,7 +7,7 @@ use actuators::firewall::{Change, Desired, Firewall};
 use ipnet::IpNet;
 use traffic::prng::Prng;
 
-use super::world::{THERE, WIRE, isolated, on_devices};
+use super::world::{PEER_ADDRESSES, WIRE, isolated, on_devices};
 use super::{HOUR, NOW, allow, deny};
 
 /// How many random histories are tried, and changes in each.
@@ -27,7 +27,7 @@ fn random_change(prng: &mut Prng) -> Change {
         "fd77::2/127",
         "::/0",
     ];
-    let address: IpAddr = one_of(prng, &THERE).parse().unwrap();
+    let address: IpAddr = one_of(prng, &PEER_ADDRESSES).parse().unwrap();
     let network = one_of(prng, &networks);
     let lasts = HOUR;
     match prng.next_u64() % 12 {
@@ -67,7 +67,7 @@ fn exempt_addresses_get_through_after_any_changes() {
         );
         for seed in 0..HISTORIES {
             let mut prng = Prng::new(seed);
-            let exempt = [one_of(&mut prng, &THERE), one_of(&mut prng, &THERE)];
+            let exempt = [one_of(&mut prng, &PEER_ADDRESSES), one_of(&mut prng, &PEER_ADDRESSES)];
             let never_block: BTreeSet<IpNet> = exempt
                 .map(|address| IpNet::from(address.parse::<IpAddr>().unwrap()))
                 .into();

@@ -85,9 +85,9 @@ fn packets_dropped_by_xdp_reach_neither_nftables_nor_a_capture() {
         firewall
             .apply(&[block("10.77.0.2"), block("fd77::2")], NOW)
             .unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
-        world.is_dropped(&mut firewall, "fd77::2", 5060, "blocked6");
-        world.passes("10.77.0.3", 5060);
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
+        world.assert_dropped(&mut firewall, "fd77::2", 5060, "blocked6");
+        world.assert_passes("10.77.0.3", 5060);
         assert_eq!(captured(&mut tap, "10.77.0.3"), [ip("10.77.0.3")]);
         assert_eq!(
             (reached_nftables("blocked4"), reached_nftables("blocked6")),
@@ -95,7 +95,7 @@ fn packets_dropped_by_xdp_reach_neither_nftables_nor_a_capture() {
         );
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
         assert_eq!(
             captured(&mut tap, "10.77.0.2"),
             [ip("10.77.0.2")],
@@ -558,7 +558,7 @@ fn the_xdp_program_follows_its_device_and_goes_with_the_table() {
             assert_eq!(firewall.fast_path(), on(&[WIRE]));
             assert!(link().contains("xdp"), "{}", link());
             firewall.apply(&[block("10.77.0.2")], NOW).unwrap();
-            world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
+            world.assert_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
             if firewall.fast_path_drops() == 1 {
                 output_of(Command::new("ip").args(["link", "delete", WIRE]));
             }
@@ -566,7 +566,7 @@ fn the_xdp_program_follows_its_device_and_goes_with_the_table() {
         assert_eq!(firewall.fast_path_drops(), 2);
         firewall.remove().unwrap();
         assert!(!link().contains("xdp"), "{}", link());
-        world.passes("10.77.0.2", 5060);
+        world.assert_passes("10.77.0.2", 5060);
     });
 }
 

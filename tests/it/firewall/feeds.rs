@@ -59,17 +59,17 @@ fn feed_addresses_are_dropped_on_blocked_ports_unless_allowed() {
         desired.allowed.insert("10.77.0.2/32".parse().unwrap());
         desired.never_block.insert("10.77.0.1/32".parse().unwrap());
         converge(&mut firewall, &desired);
-        world.passes("10.77.0.2", 5060);
-        world.is_dropped(&mut firewall, "10.77.0.3", 5060, "feeds4");
-        world.passes("10.77.0.3", 5090);
+        world.assert_passes("10.77.0.2", 5060);
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "feeds4");
+        world.assert_passes("10.77.0.3", 5090);
         assert_eq!(elements("feed_nets4").len(), 1);
         desired.feeds = named(vec![v4(4)]);
         converge(&mut firewall, &desired);
-        world.passes("10.77.0.3", 5060);
-        world.is_dropped(&mut firewall, "10.77.0.4", 5060, "feeds4");
+        world.assert_passes("10.77.0.3", 5060);
+        world.assert_dropped(&mut firewall, "10.77.0.4", 5060, "feeds4");
         desired.blocked = until(&["10.77.0.4"], NOW.after(super::HOUR));
         converge(&mut firewall, &desired);
-        world.is_dropped(&mut firewall, "10.77.0.4", 5060, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.4", 5060, "blocked4");
     });
 }
 
@@ -167,6 +167,6 @@ fn a_million_feed_addresses_are_loaded_in_batches() {
                 ..Desired::default()
             },
         );
-        world.is_dropped(&mut firewall, "10.77.0.3", 5060, "feeds4");
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "feeds4");
     });
 }

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use actuators::firewall::{Change, Desired, Firewall, suited};
+use actuators::firewall::{Change, Desired, Firewall, adapt_layout};
 use log_format::event::Scope;
 use projections::plan::firewall::AtSystem;
 
@@ -128,9 +128,9 @@ fn a_guest_is_protected_when_no_device_is_configured() {
     const TEST: &str = "firewall::guests::a_guest_is_protected_when_no_device_is_configured";
     isolated(TEST, |world| {
         create_bridge(world, TEST, &[WIRE, "vps0"]);
-        let layout = suited(on_devices(&[]), &["br0".to_owned()]).unwrap();
+        let layout = adapt_layout(on_devices(&[]), &["br0".to_owned()]).unwrap();
         check_protection(world, GUEST_MAC, open_with(layout.clone()));
-        Firewall::take_out(&on_devices(&[])).unwrap();
+        Firewall::remove_table(&on_devices(&[])).unwrap();
         assert!(
             !nft(&["list", "tables"]).contains("palisade"),
             "removed on all devices"

@@ -10,7 +10,7 @@ use log_format::event::{PortRange, Scope};
 use projections::decide::{Closed, Pair};
 use projections::plan::firewall::{AtSystem, Sparing};
 
-use super::world::{HERE, WIRE, World, drops, elements, isolated, nft, on_devices};
+use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, elements, isolated, nft, on_devices};
 use super::{HOUR, NOW, allow, block, ip, open, open_with, provisional};
 
 /// A port of the voice stream.
@@ -48,9 +48,9 @@ fn a_port_block_spares_other_phones_behind_the_same_address() {
                 lasts: HOUR,
             };
             assert_eq!(firewall.apply(&[narrow], NOW).unwrap().added, 1);
-            world.is_dropped(&mut firewall, stale, 5060, set);
-            world.passes(neighbour, 5060);
-            world.passes(stale, RTP);
+            world.assert_dropped(&mut firewall, stale, 5060, set);
+            world.assert_passes(neighbour, 5060);
+            world.assert_passes(stale, RTP);
             let desired = Desired {
                 narrow: [((address, 6001), NOW.after(HOUR))].into(),
                 ..Desired::default()
@@ -59,7 +59,7 @@ fn a_port_block_spares_other_phones_behind_the_same_address() {
             firewall
                 .apply(&[Change::UnblockPorts { address }], NOW)
                 .unwrap();
-            world.passes(stale, 5060);
+            world.assert_passes(stale, 5060);
         }
     });
 }
@@ -72,8 +72,8 @@ fn the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process() {
         world.connect_peer(TEST);
         let mut firewall = open();
         for (from, victim, other, family) in [
-            ("10.77.0.2:6001", HERE[0], "10.77.0.9", 4),
-            ("[fd77::2]:6001", HERE[1], "fd77::9", 6),
+            ("10.77.0.2:6001", LOCAL_ADDRESSES[0], "10.77.0.9", 4),
+            ("[fd77::2]:6001", LOCAL_ADDRESSES[1], "fd77::9", 6),
         ] {
             let source = from.parse::<std::net::SocketAddr>().unwrap().ip();
             for (closed, set) in [
@@ -95,14 +95,14 @@ fn the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process() {
                         NOW,
                     )
                     .unwrap();
-                world.passes(from, 5060);
+                world.assert_passes(from, 5060);
                 firewall
                     .apply(&[Change::BlockPair { pair, lasts: HOUR }], NOW)
                     .unwrap();
                 drop(firewall);
                 firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
-                world.is_dropped(&mut firewall, from, 5060, &format!("{set}{family}"));
-                world.passes(from, 53);
+                world.assert_dropped(&mut firewall, from, 5060, &format!("{set}{family}"));
+                world.assert_passes(from, 53);
                 let desired = Desired {
                     pairs: [(pair, NOW.after(HOUR))].into(),
                     ..Desired::default()
@@ -110,7 +110,7 @@ fn the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process() {
                 let drift = firewall.converge(&desired, NOW).unwrap();
                 assert_eq!((drift.added, drift.removed), (0, 1));
                 firewall.apply(&[Change::UnblockPair(pair)], NOW).unwrap();
-                world.passes(from, 5060);
+                world.assert_passes(from, 5060);
             }
         }
     });
@@ -140,8 +140,8 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
             "ingress",
         ]);
         for (working, guesser, system, other, family) in [
-            ("10.77.0.2:6001", "10.77.0.2:6002", HERE[0], "10.77.0.9", 4),
-            ("[fd77::2]:6001", "[fd77::3]:6001", HERE[1], "fd77::9", 6),
+            ("10.77.0.2:6001", "10.77.0.2:6002", LOCAL_ADDRESSES[0], "10.77.0.9", 4),
+            ("[fd77::2]:6001", "[fd77::3]:6001", LOCAL_ADDRESSES[1], "fd77::9", 6),
         ] {
             let phone: SocketAddr = working.parse().unwrap();
             let system = ip(system);
@@ -157,7 +157,7 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
                     NOW,
                 )
                 .unwrap();
-            world.passes(guesser, 5060);
+            world.assert_passes(guesser, 5060);
             let around = [
                 Change::Spare {
                     phone,
@@ -191,16 +191,16 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
             let drift = firewall.converge(&desired, NOW).unwrap();
             assert_eq!((drift.added, drift.removed), (0, 1));
             for port in [5060, 5061] {
-                world.is_dropped(
+                world.assert_dropped(
                     &mut firewall,
                     guesser,
                     port,
                     &format!("around_phones{family}"),
                 );
-                world.passes(working, port);
+                world.assert_passes(working, port);
             }
             for port in [53, 69, 80, RTP] {
-                world.passes(guesser, port);
+                world.assert_passes(guesser, port);
             }
 
             let port = block(system, Scope::PortAtSystem(6001));
@@ -213,7 +213,7 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
                     NOW,
                 )
                 .unwrap();
-            world.is_dropped(
+            world.assert_dropped(
                 &mut firewall,
                 working,
                 5061,
@@ -226,7 +226,7 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
             ];
             assert_eq!(firewall.apply(&ended, NOW).unwrap().removed, 3);
             for source in [working, guesser] {
-                world.passes(source, 5060);
+                world.assert_passes(source, 5060);
             }
         }
     });
@@ -238,7 +238,7 @@ fn a_source_whose_phones_find_no_room_is_not_dropped() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let system = ip(HERE[0]);
+        let system = ip(LOCAL_ADDRESSES[0]);
         let spare = |source, port| Change::Spare {
             phone: SocketAddr::new(ip(source), port),
             system,
@@ -249,7 +249,7 @@ fn a_source_whose_phones_find_no_room_is_not_dropped() {
         firewall
             .apply(&[spare("10.77.0.2", 6001), block], NOW)
             .unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.2:6002", 5060, "around_phones4");
+        world.assert_dropped(&mut firewall, "10.77.0.2:6002", 5060, "around_phones4");
         let others =
             (0..=u16::MAX).flat_map(|port| [spare("192.0.2.1", port), spare("192.0.2.2", port)]);
         assert_eq!(
@@ -263,7 +263,7 @@ fn a_source_whose_phones_find_no_room_is_not_dropped() {
         let longer = [spare("10.77.0.2", 6002), spare("10.77.0.2", 6003), block];
         assert_eq!(firewall.apply(&longer, NOW).unwrap().refused.len(), 1);
         for phone in ["10.77.0.2:6002", "10.77.0.2:6003"] {
-            world.passes(phone, 5060);
+            world.assert_passes(phone, 5060);
         }
     });
 }
@@ -294,9 +294,9 @@ fn a_signalling_block_leaves_voice_open() {
             ("fd77::2", "provisional6"),
             ("fd77::3", "blocked_nets6"),
         ] {
-            world.is_dropped(&mut firewall, source, 5060, set);
-            world.is_dropped(&mut firewall, source, 69, set);
-            world.passes(source, RTP);
+            world.assert_dropped(&mut firewall, source, 5060, set);
+            world.assert_dropped(&mut firewall, source, 69, set);
+            world.assert_passes(source, RTP);
         }
         let of_servers = |traffic| Traffic {
             closes_servers: true,
@@ -307,19 +307,19 @@ fn a_signalling_block_leaves_voice_open() {
             let before = all_drops(&mut firewall);
             world.send(source, SocketAddr::new(ip(server), 22), "02:00:00:00:00:09");
             // This later packet shows that the first one was handled.
-            world.passes(source, 22);
+            world.assert_passes(source, 22);
             assert_eq!(all_drops(&mut firewall), before + 1, "{source}");
         }
         assert_eq!(
             firewall.relayout(on_devices(&[WIRE])).unwrap(),
             TableState::Rebuilt
         );
-        world.is_dropped(&mut firewall, "10.77.0.2", RTP, "blocked4");
-        world.is_dropped(&mut firewall, "fd77::3", RTP, "blocked_nets6");
+        world.assert_dropped(&mut firewall, "10.77.0.2", RTP, "blocked4");
+        world.assert_dropped(&mut firewall, "fd77::3", RTP, "blocked_nets6");
         firewall.apply(&[allow("fd77::3/128")], NOW).unwrap();
-        world.passes("fd77::3", 5060);
+        world.assert_passes("fd77::3", 5060);
         firewall.apply(&[Change::UnblockNet(network)], NOW).unwrap();
-        world.passes("fd77::4", 5060);
+        world.assert_passes("fd77::4", 5060);
     });
 }
 
@@ -352,9 +352,9 @@ fn tftp_and_dns_are_rate_limited_per_source() {
             );
             assert_ne!(drops(&mut firewall, shaped), 0);
             if let Some(other) = other {
-                world.passes(other, port);
+                world.assert_passes(other, port);
             }
-            world.passes(source, 5060);
+            world.assert_passes(source, 5060);
         }
     });
 }
@@ -367,10 +367,10 @@ fn check_country_block(world: &mut World, firewall: &mut Firewall) {
     let ranges = [("10.77.0.3", "10.77.255.255"), ("fd77::3", "fd77::ffff")];
     firewall.set_countries(ranges.iter().map(|(first, last)| (ip(first), ip(last))));
     load_countries(firewall);
-    world.passes("10.77.0.2", 5060);
-    world.is_dropped(firewall, "10.77.0.3", 5060, "countries4");
-    world.is_dropped(firewall, "10.77.1.2", 5060, "countries4");
-    world.is_dropped(firewall, "fd77::3", 5060, "countries6");
+    world.assert_passes("10.77.0.2", 5060);
+    world.assert_dropped(firewall, "10.77.0.3", 5060, "countries4");
+    world.assert_dropped(firewall, "10.77.1.2", 5060, "countries4");
+    world.assert_dropped(firewall, "fd77::3", 5060, "countries6");
 }
 
 #[test]
@@ -394,11 +394,11 @@ fn a_country_block_spares_registered_and_allowed_addresses() {
                 NOW,
             )
             .unwrap();
-        world.passes("10.77.0.3", 5060);
-        world.passes("fd77::3", 5060);
-        world.passes("10.77.0.4", 5060);
+        world.assert_passes("10.77.0.3", 5060);
+        world.assert_passes("fd77::3", 5060);
+        world.assert_passes("10.77.0.4", 5060);
         firewall.apply(&[block("10.77.0.3")], NOW).unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.3", 5060, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "blocked4");
 
         let allowed = BTreeSet::from(["10.77.0.4/32".parse().unwrap()]);
         let desired = Desired {
@@ -406,10 +406,10 @@ fn a_country_block_spares_registered_and_allowed_addresses() {
             ..Desired::default()
         };
         firewall.converge(&desired, NOW).unwrap();
-        world.passes("10.77.0.3", 5060);
+        world.assert_passes("10.77.0.3", 5060);
         firewall.set_countries(std::iter::empty());
         load_countries(&mut firewall);
-        world.passes("10.77.1.2", 5060);
+        world.assert_passes("10.77.1.2", 5060);
         assert!(elements("countries4").is_empty() && elements("countries6").is_empty());
     });
 }
@@ -428,7 +428,7 @@ fn country_blocks_are_restored_after_a_foreign_flush() {
             nft(damage);
             firewall.converge(&Desired::default(), NOW).unwrap();
             load_countries(&mut firewall);
-            world.is_dropped(&mut firewall, "10.77.0.3", 5060, "countries4");
+            world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "countries4");
         }
     });
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use actuators::firewall::{Change, Desired, Firewall, PROBE_LONGEST, TableState};
 
-use super::world::{HERE, WIRE, World, drops, elements, isolated, nft, on_devices};
+use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, elements, isolated, nft, on_devices};
 use super::{HOUR, NOW, allow, ip, open};
 
 #[test]
@@ -29,7 +29,7 @@ fn a_probe_drops_one_port_even_if_allowed_and_leaves_no_trace() {
         ] {
             let address = ip(address);
             let port = 6001;
-            world.passes(probe, 5060);
+            world.assert_passes(probe, 5060);
             firewall
                 .apply(
                     &[Change::Probe {
@@ -57,7 +57,7 @@ fn a_probe_drops_one_port_even_if_allowed_and_leaves_no_trace() {
             firewall
                 .apply(&[Change::EndProbe { address, port }], NOW)
                 .unwrap();
-            world.passes(probe, 5060);
+            world.assert_passes(probe, 5060);
             assert!(elements(set).is_empty());
         }
         let has_probe_rule =
@@ -98,8 +98,8 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
             ["fd77::2", "fd77::3", "fd77::4"],
         ];
         for (system, [stranger, phone, carrier], set) in [
-            (HERE[0], sources[0], "strangers4"),
-            (HERE[1], sources[1], "strangers6"),
+            (LOCAL_ADDRESSES[0], sources[0], "strangers4"),
+            (LOCAL_ADDRESSES[1], sources[1], "strangers6"),
         ] {
             let address = ip(system);
             let lasts = HOUR;
@@ -117,13 +117,13 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
             reaches_rate_limit(world, &mut firewall, stranger, set);
             let before = drops(&mut firewall, set);
             for _ in 0..150 {
-                world.passes(phone, 5060);
-                world.passes(carrier, 5060);
-                world.passes(stranger, 12_000);
+                world.assert_passes(phone, 5060);
+                world.assert_passes(carrier, 5060);
+                world.assert_passes(stranger, 12_000);
             }
             assert_eq!(drops(&mut firewall, set), before);
         }
-        let flooded = HERE.map(|system| (ip(system), NOW.after(HOUR))).into();
+        let flooded = LOCAL_ADDRESSES.map(|system| (ip(system), NOW.after(HOUR))).into();
         let allowed = ["10.77.0.4/32", "fd77::4/128"]
             .map(|net| net.parse().unwrap())
             .into();
@@ -135,7 +135,7 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
         assert!(firewall.converge(&desired, NOW).unwrap().is_none());
         firewall.converge(&Desired::default(), NOW).unwrap();
         for _ in 0..150 {
-            world.passes("10.77.0.2", 5060);
+            world.assert_passes("10.77.0.2", 5060);
         }
     });
 }
@@ -159,8 +159,8 @@ fn an_upgrade_rebuilds_the_table_and_keeps_its_blocks() {
             nft(&element.split_whitespace().collect::<Vec<_>>());
         }
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
-        world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
-        world.is_dropped(&mut firewall, "10.77.0.3:6001", 5060, "narrow4");
+        world.assert_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
+        world.assert_dropped(&mut firewall, "10.77.0.3:6001", 5060, "narrow4");
         let probe = Change::Probe {
             address: ip("10.77.0.4"),
             port: 6001,

@@ -22,9 +22,9 @@ const DONE: &str = "firewall test is over:";
 /// Printed by the peer when it reads commands.
 const READY: &str = "firewall peer is ready";
 /// Longest wait for a packet that must come.
-const ARRIVAL: Duration = Duration::from_secs(20);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout of a connection that must fail.
-const CONNECTING: Duration = Duration::from_millis(100);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The device on the protected side.
 pub(crate) const WIRE: &str = "wire0";
@@ -32,9 +32,9 @@ const PEER_WIRE: &str = "wire1";
 pub(crate) const MAC: &str = "02:00:00:00:77:01";
 const PEER_MAC: &str = "02:00:00:00:77:02";
 /// Addresses of the protected side.
-pub(crate) const HERE: [&str; 2] = ["10.77.0.1", "fd77::1"];
+pub(crate) const LOCAL_ADDRESSES: [&str; 2] = ["10.77.0.1", "fd77::1"];
 /// Addresses of the peer.
-pub(crate) const THERE: [&str; 8] = [
+pub(crate) const PEER_ADDRESSES: [&str; 8] = [
     "10.77.0.2",
     "10.77.0.3",
     "10.77.0.4",
@@ -112,7 +112,7 @@ fn peer(test: &str) {
         let line = line.unwrap();
         let words: Vec<&str> = line.split_whitespace().collect();
         match words.as_slice() {
-            ["configure"] => configure(PEER_WIRE, &THERE, &HERE, MAC),
+            ["configure"] => configure(PEER_WIRE, &PEER_ADDRESSES, &LOCAL_ADDRESSES, MAC),
             ["udp", source, target] => {
                 let any_port = || SocketAddr::new(source.parse().unwrap(), 0);
                 let socket =
@@ -137,7 +137,7 @@ fn peer(test: &str) {
             }
             ["tcp", target] => {
                 let target: SocketAddr = target.parse().unwrap();
-                let connected = TcpStream::connect_timeout(&target, CONNECTING);
+                let connected = TcpStream::connect_timeout(&target, CONNECT_TIMEOUT);
                 let refused =
                     connected.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused);
                 println!("{}", if refused { "refused" } else { "silence" });
@@ -215,7 +215,7 @@ impl World {
             "link", "add", WIRE, "address", MAC, "type", "veth", "peer", "name", PEER_WIRE,
             "address", PEER_MAC, "netns", &id,
         ]);
-        configure(WIRE, &HERE, &THERE, PEER_MAC);
+        configure(WIRE, &LOCAL_ADDRESSES, &PEER_ADDRESSES, PEER_MAC);
         peer.command("configure");
         self.peer = Some(peer);
         wait_until("the veth link is up", || {
@@ -224,9 +224,9 @@ impl World {
     }
 
     /// Checks that a packet from this address (or address and port) to this port arrives.
-    pub(crate) fn passes(&mut self, source: &str, port: u16) {
+    pub(crate) fn assert_passes(&mut self, source: &str, port: u16) {
         let receiver = receiver(source, port);
-        receiver.set_read_timeout(Some(ARRIVAL)).unwrap();
+        receiver.set_read_timeout(Some(ARRIVAL_TIMEOUT)).unwrap();
         self.command(&format!("udp {source} {}", receiver.local_addr().unwrap()));
         let mut bytes = [0; 64];
         let length = receiver
@@ -237,7 +237,7 @@ impl World {
 
     /// Checks that a packet from this address to this port is dropped and counted by this set's
     /// rule.
-    pub(crate) fn is_dropped(
+    pub(crate) fn assert_dropped(
         &mut self,
         firewall: &mut Firewall,
         source: &str,
@@ -261,7 +261,7 @@ impl World {
     /// one, from the second address, arrives.
     pub(crate) fn drops_uncounted(&mut self, lost: &str, next: &str, port: u16) {
         let receiver = receiver(lost, port);
-        receiver.set_read_timeout(Some(ARRIVAL)).unwrap();
+        receiver.set_read_timeout(Some(ARRIVAL_TIMEOUT)).unwrap();
         for source in [lost, next] {
             self.command(&format!("udp {source} {}", receiver.local_addr().unwrap()));
         }
@@ -301,15 +301,15 @@ impl World {
         let peer = self.peer.as_mut().unwrap();
         let answers = peer.command(&format!(
             "tcp {}",
-            SocketAddr::new(HERE[0].parse().unwrap(), port)
+            SocketAddr::new(LOCAL_ADDRESSES[0].parse().unwrap(), port)
         ));
         answers.iter().any(|answer| answer == "refused")
     }
 
     /// Whether the peer's ICMP error for a closed port of this address arrives.
     pub(crate) fn receives_icmp_from(&mut self, source: &str) -> bool {
-        let socket = UdpSocket::bind((HERE[0], 0)).unwrap();
-        socket.set_read_timeout(Some(ARRIVAL)).unwrap();
+        let socket = UdpSocket::bind((LOCAL_ADDRESSES[0], 0)).unwrap();
+        socket.set_read_timeout(Some(ARRIVAL_TIMEOUT)).unwrap();
         socket.connect((source, 9)).unwrap();
         socket.send(b"ping").unwrap();
         let answer = socket.recv(&mut [0; 64]).unwrap_err();
@@ -366,9 +366,9 @@ impl Drop for Peer {
 /// A socket on this host for packets of the source's address family.
 fn receiver(source: &str, port: u16) -> UdpSocket {
     let here = if source.contains("::") {
-        HERE[1]
+        LOCAL_ADDRESSES[1]
     } else {
-        HERE[0]
+        LOCAL_ADDRESSES[0]
     };
     UdpSocket::bind((here, port)).unwrap()
 }

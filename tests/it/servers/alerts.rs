@@ -70,12 +70,12 @@ impl AlertFixture {
             webhook,
             folder,
         };
-        fixture.name_operator();
+        fixture.configure_operator();
         Some(fixture)
     }
 
     /// Sends the cluster's mails and incidents to the operator.
-    fn name_operator(&self) {
+    fn configure_operator(&self) {
         let address = OPERATOR.1;
         let port = self.mail.ports[2];
         self.run(&format!(
@@ -203,10 +203,10 @@ impl AlertFixture {
     }
 
     /// Waits until each alert has reached all channels, and returns the last one.
-    fn tells_of(&self, expected: &[Expected<'_>]) -> Value {
+    fn wait_for_alerts(&self, expected: &[Expected<'_>]) -> Value {
         expected
             .iter()
-            .map(|expected| self.reaches_all(*expected, false))
+            .map(|expected| self.wait_for_all_channels(*expected, false))
             .reduce(|_, last| last)
             .unwrap()
     }
@@ -214,7 +214,7 @@ impl AlertFixture {
     /// Waits until all channels show that each alert has ended.
     fn ends(&self, expected: &[Expected<'_>]) {
         for expected in expected {
-            let alert = self.reaches_all(*expected, true);
+            let alert = self.wait_for_all_channels(*expected, true);
             let alerts = self.lab.rows("alerts --all");
             assert!(
                 alerts
@@ -225,7 +225,7 @@ impl AlertFixture {
         }
     }
 
-    fn reaches_all(&self, expected: Expected<'_>, has_ended: bool) -> Value {
+    fn wait_for_all_channels(&self, expected: Expected<'_>, has_ended: bool) -> Value {
         let start = Instant::now();
         let what = if has_ended {
             "the end"

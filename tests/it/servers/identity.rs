@@ -41,7 +41,7 @@ fn with_input(lab: &Lab, place: DemoNamespace, line: &str, input: &str) {
 }
 
 /// Runs a command that creates a VM, returns the VM's identity, and deletes the VM again.
-fn after(lab: &Lab, place: DemoNamespace, line: &str, name: &str) -> String {
+fn identity_after(lab: &Lab, place: DemoNamespace, line: &str, name: &str) -> String {
     lab.run_at(place, line);
     let identity = lab.identity_at(place, name);
     println!("after `{line}`:\n{identity}");
@@ -119,7 +119,7 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
         lab.run(line);
     }
     assert_eq!(
-        differences(&after(&lab, Host1, "server clone pbx twin", "twin")),
+        differences(&identity_after(&lab, Host1, "server clone pbx twin", "twin")),
         5
     );
     for dataset in ["vault", "cloud"] {
@@ -130,10 +130,10 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
             "backup restore {} --as again",
             backup["id"].as_str().unwrap()
         );
-        assert_eq!(after(&lab, Host1, &line, "again"), original);
+        assert_eq!(identity_after(&lab, Host1, &line, "again"), original);
     }
     assert_eq!(
-        after(
+        identity_after(
             &lab,
             Host1,
             &format!("server import {export} --as again"),
@@ -151,7 +151,7 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
         &password,
     );
     assert_eq!(
-        after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"),
+        identity_after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"),
         original
     );
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");

@@ -112,7 +112,7 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
     lab.inside("pbx1", "printf kept >/mark; echo first >/noise");
     lab.run("server copy pbx1");
     for victim in [Host2, Host1] {
-        let (_, written) = strike_inside_a_routine_copy(&mut lab, |lab| lab.kill(victim));
+        let (_, written) = inject_fault_in_routine_copy(&mut lab, |lab| lab.kill(victim));
         lab.revive(victim);
         wait_until("the run ends by itself", || !is_copying(&lab));
         check(&lab);
@@ -124,7 +124,7 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
     }
 
     // The source stays dead, so the server continues from the last complete copy.
-    let (copied, written) = strike_inside_a_routine_copy(&mut lab, |lab| lab.cut_power(Host1));
+    let (copied, written) = inject_fault_in_routine_copy(&mut lab, |lab| lab.cut_power(Host1));
     lab.wait_until_it_runs("pbx1", Host2);
     lab.set_cable(Host1, "up");
     lab.revive(Host1);
@@ -139,7 +139,7 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
 
 /// Writes new data, and injects a fault once a routine copy has sent a part of it to the second
 /// host. Returns the data of the last complete copy, and the new data.
-fn strike_inside_a_routine_copy(
+fn inject_fault_in_routine_copy(
     lab: &mut Lab,
     inject_fault: impl FnOnce(&mut Lab),
 ) -> (Vec<u8>, Vec<u8>) {

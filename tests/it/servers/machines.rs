@@ -64,7 +64,7 @@ impl Machines {
             lab,
             boot: 0,
         };
-        machines.boot = machines.counts_on(Host1);
+        machines.boot = machines.wait_until_it_counts(Host1);
         Some(machines)
     }
 
@@ -98,7 +98,7 @@ impl Machines {
     }
 
     fn runs_with(&self, place: DemoNamespace, byte: u8) {
-        self.counts_on(place);
+        self.wait_until_it_counts(place);
         let read = ["-r", "-U", "-c", &format!("read -P {byte} 1M 64k")];
         output_of(
             Command::new("qemu-io")
@@ -107,7 +107,7 @@ impl Machines {
         );
     }
 
-    fn counts_on(&self, place: DemoNamespace) -> u64 {
+    fn wait_until_it_counts(&self, place: DemoNamespace) -> u64 {
         let mut last = None;
         wait_until("the machine counts", || {
             has_counted(&self.folder(place), &mut last)
@@ -128,14 +128,14 @@ impl Machines {
             [Host2, Host1]
         };
         assert_eq!(
-            (self.counts_on(hosts[0]), count(&self.folder(hosts[1]))),
+            (self.wait_until_it_counts(hosts[0]), count(&self.folder(hosts[1]))),
             (self.boot, None)
         );
         hosts
     }
 
     /// Disrupts the source or the target once a live move has done this many steps.
-    fn suffer(&mut self, steps: u64, side: usize, disruption: Disruption) {
+    fn disrupt_live_move(&mut self, steps: u64, side: usize, disruption: Disruption) {
         let hosts = self.hosts();
         let earlier_tasks = Vec::from_iter(
             self.lab
@@ -234,7 +234,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
         (Host1, &Value::Bool(true))
     );
     lab.run("host undrain host2");
-    machines.suffer(2, 1, Disruption::Kill);
+    machines.disrupt_live_move(2, 1, Disruption::Kill);
     machines.lab.run("server stop vm");
     let other = if machines.lab.server("vm")["host"]["name"] == "host1" {
         Host2
@@ -258,7 +258,7 @@ fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
     };
     for disruption in [Disruption::Kill, Disruption::Cut] {
         for (steps, side) in (0..4).flat_map(|steps| [(steps, 0), (steps, 1)]) {
-            machines.suffer(steps, side, disruption);
+            machines.disrupt_live_move(steps, side, disruption);
         }
     }
 }

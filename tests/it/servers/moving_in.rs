@@ -184,12 +184,12 @@ impl Machine {
         }
     }
 
-    fn below(&mut self, limit: usize) -> usize {
+    fn random_below(&mut self, limit: usize) -> usize {
         self.prng.next_u32() as usize % limit
     }
 
     fn one_of<T: Clone>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len())].clone()
+        choices[self.random_below(choices.len())].clone()
     }
 
     fn change(&mut self) {
@@ -204,7 +204,7 @@ impl Machine {
             self.last_number += 1;
             let name = [self.one_of(&NAMES), self.last_number.to_string().as_bytes()].concat();
             let new = self.one_of(&folders).join(OsStr::from_bytes(&name));
-            if paths.is_empty() || self.below(3) == 0 {
+            if paths.is_empty() || self.random_below(3) == 0 {
                 self.make(&new);
             } else {
                 let path = self.one_of(&paths);
@@ -214,7 +214,7 @@ impl Machine {
     }
 
     fn make(&mut self, path: &Path) {
-        match self.below(8) {
+        match self.random_below(8) {
             0..3 => fs::create_dir(path).unwrap(),
             3 => symlink(format!("../to {}", self.last_number), path).unwrap(),
             4 => mknodat(CWD, path, FileType::Fifo, Mode::RUSR, 0).unwrap(),
@@ -232,7 +232,7 @@ impl Machine {
     fn alter(&mut self, path: &Path, unused: &Path) {
         let metadata = path.symlink_metadata().unwrap();
         let has_attributes = metadata.is_file() || metadata.is_dir();
-        match self.below(10) {
+        match self.random_below(10) {
             0 | 1 if metadata.is_dir() && !unused.starts_with(path) => {
                 fs::rename(path, unused).unwrap()
             }
@@ -247,13 +247,13 @@ impl Machine {
                     fs::remove_file(path)
                 }
                 .unwrap();
-                if self.below(2) == 0 {
+                if self.random_below(2) == 0 {
                     self.make(path);
                 }
             }
             3 => lchown(path, Some(self.one_of(&OWNERS)), Some(self.one_of(&OWNERS))).unwrap(),
             4 if !metadata.is_symlink() => {
-                fs::set_permissions(path, Permissions::from_mode(self.below(0o10_000) as u32))
+                fs::set_permissions(path, Permissions::from_mode(self.random_below(0o10_000) as u32))
                     .unwrap();
             }
             // Only the inode's ctime shows this change.

@@ -42,7 +42,7 @@ impl Lab {
 
     /// Runs the commands in a section of a page of the manual, as a user at the other cluster
     /// would.
-    fn follow(&self, page: &str, heading: &str, variables: &[(&str, &str)]) -> String {
+    fn run_manual_section(&self, page: &str, heading: &str, variables: &[(&str, &str)]) -> String {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
         let page = fs::read_to_string(root.join("docs").join(page)).unwrap();
         let section = page.split_once(&format!("## {heading}\n")).unwrap().1;
@@ -112,7 +112,7 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
         ("RESTIC_REPOSITORY", repository.as_str()),
         ("RESTIC_PASSWORD", &password),
     ];
-    lab.follow("backups.md", "Restore without Palisade", &variables);
+    lab.run_manual_section("backups.md", "Restore without Palisade", &variables);
     let by_hand = lab.cluster.data(Host1).with_file_name("by-hand");
     assert_eq!(
         fs::read_to_string(by_hand.join("pbx1/rootfs/mark")).unwrap(),
@@ -126,7 +126,7 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     );
     assert!(lab.rows_at(ELSEWHERE, "backup dataset list").is_empty());
 
-    lab.follow("disaster-recovery.md", "Everything is lost", &variables);
+    lab.run_manual_section("disaster-recovery.md", "Everything is lost", &variables);
     recover(&mut lab, &by_hand.join("state"));
 }
 

@@ -147,8 +147,8 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
                 "server failback pbx --now",
                 "incremental",
             );
-            act(&lab, "server remove pbx");
-            act(&lab, "backup restore pbx");
+            run_and_check_tasks(&lab, "server remove pbx");
+            run_and_check_tasks(&lab, "backup restore pbx");
             customer.continues_from(backup);
         });
     });
@@ -174,7 +174,7 @@ fn create(lab: &Lab, store: &Store) {
 
 /// Runs a command, and returns the tasks that it has caused. Checks that none needed a second
 /// attempt, or a base other than the newest.
-fn act(lab: &Lab, line: &str) -> Vec<Value> {
+fn run_and_check_tasks(lab: &Lab, line: &str) -> Vec<Value> {
     let before: Vec<Value> = lab
         .items("/vps-tasks")
         .iter()
@@ -196,7 +196,7 @@ fn act(lab: &Lab, line: &str) -> Vec<Value> {
 
 /// Runs a command that copies the server once, and returns that task.
 fn copy(lab: &Lab, line: &str) -> Value {
-    let mut copies = act(lab, line);
+    let mut copies = run_and_check_tasks(lab, line);
     copies.retain(|task| task["sync"].is_string());
     assert_eq!(copies.len(), 1, "`palisade {line}`: {copies:?}");
     copies.remove(0)
@@ -233,7 +233,7 @@ fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
         .iter()
         .max_by_key(|backup| backup["taken_at"].as_str())
         .unwrap();
-    let checks = act(
+    let checks = run_and_check_tasks(
         lab,
         &format!("backup check {}", newest["id"].as_str().unwrap()),
     );
@@ -264,7 +264,7 @@ fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
         .into_iter()
         .find(|point| point["kind"] == "replica")
         .unwrap();
-    act(
+    run_and_check_tasks(
         lab,
         &format!(
             "server takeover pbx --to host2 --point {}",

@@ -25,7 +25,7 @@ use crate::support::{not_run, output_of, thread_in, wait_for, wait_until};
 const TEST: &str = "usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month";
 const COUNTED: [&str; 3] = ["cpu_seconds", "received_bytes", "sent_bytes"];
 const TIMED: [&str; 2] = ["running_hours", "memory_gib_hours"];
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 type UsageValues = BTreeMap<&'static str, f64>;
 
@@ -89,7 +89,7 @@ fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
     let mut times = [0.0; 2];
     let mut init = None;
     let mut last_poll = Instant::now();
-    while until.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
+    while until.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         let hours = std::mem::replace(&mut last_poll, Instant::now())
             .elapsed()
             .as_secs_f64()

@@ -118,10 +118,10 @@ const fn honest(tool: Tool, transport: &'static str, line: &'static str) -> Row 
 
 /// A known attack tool's User-Agent: soft-blocked at the first packet, blocked once the source
 /// address is proven.
-const NAMED: (Rule, Evidence) = (BlockedUserAgent, Unproven);
-/// Like [`NAMED`], for tools that are recognised by the form of their messages, or by a name that
+const BY_USER_AGENT: (Rule, Evidence) = (BlockedUserAgent, Unproven);
+/// Like [`BY_USER_AGENT`], for tools that are recognised by the form of their messages, or by a name that
 /// is not on the blocklist.
-const MARKED: (Rule, Evidence) = (ToolFingerprint, Unproven);
+const BY_FINGERPRINT: (Rule, Evidence) = (ToolFingerprint, Unproven);
 
 /// Runs that must be reported.
 pub(super) const ATTACKS: &[Row] = &[
@@ -130,50 +130,50 @@ pub(super) const ATTACKS: &[Row] = &[
         Sipvicious,
         "UDP v4",
         "svmap 10.77.0.11-13",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         Sipvicious,
         "UDP v4",
         "svmap -m INVITE 10.77.0.11-13",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         Sipvicious,
         "UDP v4",
         "svmap -m REGISTER 10.77.0.11-13",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
-    row(Sipvicious, "UDP v6", "svmap -6 fd77::11", NAMED, SoftBlock),
+    row(Sipvicious, "UDP v6", "svmap -6 fd77::11", BY_USER_AGENT, SoftBlock),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svmap 10.77.0.11-13",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svmap -m INVITE 10.77.0.11-13",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svmap -m REGISTER 10.77.0.11-13",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v6",
         "svmap -6 fd77::12",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     // A3, A4: enumeration of users. If the server does not reveal them, svwar stops after one
@@ -182,77 +182,77 @@ pub(super) const ATTACKS: &[Row] = &[
         Sipvicious,
         "UDP v4",
         "svwar -m REGISTER -e 1000-1030 10.77.0.11",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         Sipvicious,
         "UDP v4",
         "svwar -m REGISTER -e 1000-1030 --force 10.77.0.11",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         Sipvicious,
         "UDP v4",
         "svwar -m REGISTER -e 1000-1030 10.77.0.12",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         Sipvicious,
         "UDP v4",
         "svwar -m INVITE -e 1000-1030 --force 10.77.0.11",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         Sipvicious,
         "UDP v4",
         "svwar -m OPTIONS -e 1000-1030 --force 10.77.0.11",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         Sipvicious,
         "UDP v6",
         "svwar -6 -m REGISTER -e 1000-1030 --force fd77::12",
-        NAMED,
+        BY_USER_AGENT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svwar -m REGISTER -e 1000-1030 10.77.0.11",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svwar -m REGISTER -e 1000-1030 --force 10.77.0.11",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svwar -m REGISTER -e 1000-1030 10.77.0.12",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svwar -m INVITE -e 1000-1030 --force 10.77.0.11",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svwar -m OPTIONS -e 1000-1030 --force 10.77.0.11",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     // A5: password guessing.
@@ -260,42 +260,42 @@ pub(super) const ATTACKS: &[Row] = &[
         Sipvicious,
         "UDP v4",
         "svcrack -u 1004 -d words 10.77.0.11",
-        NAMED,
+        BY_USER_AGENT,
         Block,
     ),
     row(
         Sipvicious,
         "UDP v4",
         "svcrack -n -u 1004 -d words 10.77.0.11",
-        NAMED,
+        BY_USER_AGENT,
         Block,
     ),
     row(
         Sipvicious,
         "UDP v6",
         "svcrack -6 -u 1005 -d words fd77::11",
-        NAMED,
+        BY_USER_AGENT,
         Block,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svcrack -u 1004 -d words 10.77.0.11",
-        MARKED,
+        BY_FINGERPRINT,
         Block,
     ),
     row(
         RenamedSipvicious,
         "UDP v4",
         "svcrack -n -u 1004 -d words 10.77.0.11",
-        MARKED,
+        BY_FINGERPRINT,
         Block,
     ),
     row(
         RenamedSipvicious,
         "UDP v6",
         "svcrack -6 -n -u 1005 -d words fd77::11",
-        MARKED,
+        BY_FINGERPRINT,
         Block,
     ),
     // A7, A20: nmap under its own name, over UDP and TCP. It writes IPv6 addresses without
@@ -304,7 +304,7 @@ pub(super) const ATTACKS: &[Row] = &[
         Nmap,
         "UDP v4",
         "sip-methods -sU 10.77.0.11",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
@@ -318,7 +318,7 @@ pub(super) const ATTACKS: &[Row] = &[
         Nmap,
         "UDP v6",
         "sip-methods -6 -sU fd77::11",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(
@@ -332,7 +332,7 @@ pub(super) const ATTACKS: &[Row] = &[
         Nmap,
         "UDP v4",
         "sip-enum-users -sU 10.77.0.12",
-        MARKED,
+        BY_FINGERPRINT,
         SoftBlock,
     ),
     row(

@@ -30,7 +30,7 @@ use crate::support::{
 
 const TEST: &str = "every_attack_tool_is_detected_and_the_office_is_not";
 /// The number of concurrent runs. A tool spends most of its time waiting.
-const AT_ONCE: usize = 8;
+const CONCURRENT_RUNS: usize = 8;
 /// The number in the office's addresses; those of the attackers follow.
 const OFFICE_DIGITS: u8 = 100;
 /// The folder of the project's SIPp scenarios.
@@ -68,7 +68,7 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
 
     let _challenging = Kamailio::start(&network, DemoNamespace::Host1, Policy::ChallengeAsAsterisk);
     let _telling = Kamailio::start(&network, DemoNamespace::Host2, Policy::NotFound);
-    let _names_and_files = names_and_files(&network, DemoNamespace::Host1, toolbox.folder.path());
+    let _names_and_files = start_dns_and_tftp(&network, DemoNamespace::Host1, toolbox.folder.path());
     let mut recorder = Recorder::start(&network);
     let runs = office_rows.iter().map(|row| (&office, *row));
     toolbox.run_all(runs.chain(attackers.iter().map(|(guest, row)| (guest, *row))));
@@ -165,7 +165,7 @@ impl Toolbox {
     fn run_all<'a>(&self, runs: impl Iterator<Item = (&'a Guest, &'a Row)> + Send) {
         let runs = Mutex::new(runs);
         thread::scope(|scope| {
-            for _ in 0..AT_ONCE {
+            for _ in 0..CONCURRENT_RUNS {
                 scope.spawn(|| {
                     loop {
                         let next = runs.lock().unwrap().next();
@@ -400,7 +400,7 @@ fn is_installed(program: &str) -> bool {
 }
 
 /// A DNS server that knows `pbx.example.net`, and a TFTP server with the files in `files`.
-fn names_and_files(network: &Namespaces, place: DemoNamespace, folder: &Path) -> KilledOnDrop {
+fn start_dns_and_tftp(network: &Namespaces, place: DemoNamespace, folder: &Path) -> KilledOnDrop {
     let addresses = [
         IpAddr::from(place.ipv4().unwrap()),
         place.ipv6().unwrap().into(),

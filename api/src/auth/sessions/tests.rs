@@ -1,7 +1,7 @@
 use super::*;
 
 const THIS: HostId = HostId::new(1);
-const DAWN: Timestamp = Timestamp::ZERO;
+const START_TIME: Timestamp = Timestamp::ZERO;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn id(number: usize) -> CredentialId {
@@ -13,7 +13,7 @@ fn record(number: usize, host: HostId) -> SignedIn {
         session: id(number),
         host,
         address: [192, 0, 2, 1].into(),
-        at: DAWN,
+        at: START_TIME,
         by: crate::auth::actor("ana"),
     }
 }
@@ -22,7 +22,7 @@ fn session(number: usize, now: Instant) -> LoginSession {
     LoginSession::new(CredentialKind::Session, record(number, THIS), now)
 }
 
-fn with_one() -> (Sessions, Instant) {
+fn with_one_session() -> (Sessions, Instant) {
     let mut sessions = Sessions::default();
     let start = Instant::now();
     sessions.open(session(0, start), &[], start);
@@ -31,7 +31,7 @@ fn with_one() -> (Sessions, Instant) {
 
 #[test]
 fn a_session_has_a_source_as_long_as_it_lives() {
-    let (mut sessions, start) = with_one();
+    let (mut sessions, start) = with_one_session();
     assert_eq!(
         sessions.sources(start),
         BTreeSet::new(),
@@ -47,29 +47,29 @@ fn a_session_has_a_source_as_long_as_it_lives() {
 
 #[test]
 fn a_session_ends_after_an_hour_without_use() {
-    let (mut sessions, start) = with_one();
+    let (mut sessions, start) = with_one_session();
     let used = start + LONGEST_IDLE - SECOND;
-    assert!(sessions.touch(id(0), DAWN, used).is_some());
+    assert!(sessions.touch(id(0), START_TIME, used).is_some());
     assert!(
         sessions
-            .touch(id(0), DAWN, used + LONGEST_IDLE - SECOND)
+            .touch(id(0), START_TIME, used + LONGEST_IDLE - SECOND)
             .is_some()
     );
     assert!(
         sessions
-            .touch(id(0), DAWN, used + LONGEST_IDLE * 2)
+            .touch(id(0), START_TIME, used + LONGEST_IDLE * 2)
             .is_none()
     );
 }
 
 #[test]
 fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes() {
-    let (mut sessions, start) = with_one();
+    let (mut sessions, start) = with_one_session();
     let mut reports = 0;
     for elapsed in (1..720).map(|minutes| SECOND * 60 * minutes) {
         assert!(
             sessions
-                .touch(id(0), DAWN.after(elapsed), start + elapsed)
+                .touch(id(0), START_TIME.after(elapsed), start + elapsed)
                 .is_some(),
             "{elapsed:?}"
         );
@@ -77,7 +77,7 @@ fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes
     }
     assert!(
         sessions
-            .touch(id(0), DAWN.after(LONGEST), start + LONGEST)
+            .touch(id(0), START_TIME.after(LONGEST), start + LONGEST)
             .is_none()
     );
     assert_eq!(reports, 143);
@@ -87,7 +87,7 @@ fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes
 fn a_session_of_the_log_has_the_time_that_is_left_of_it_and_stays_ended() {
     let now = Instant::now();
     let resumes = |sessions: &mut Sessions, [used, elapsed]: [u32; 2]| {
-        let [used_at, clock] = [used, elapsed].map(|minutes| DAWN.after(SECOND * 60 * minutes));
+        let [used_at, clock] = [used, elapsed].map(|minutes| START_TIME.after(SECOND * 60 * minutes));
         let logged = LoginSession::of_log(
             CredentialKind::Session,
             record(0, HostId::new(2)),
@@ -123,12 +123,12 @@ fn a_session_of_the_log_has_the_time_that_is_left_of_it_and_stays_ended() {
 fn the_session_unused_for_longest_makes_room() {
     let mut sessions = Sessions::default();
     let mut now = Instant::now();
-    for number in 0..=MOST_OF_PROVIDER {
+    for number in 0..=MAX_PROVIDER_SESSIONS {
         now += SECOND;
         sessions.open(session(number, now), &[], now);
     }
     sessions.resume(session(0, now), &[], THIS, now);
-    assert_eq!(sessions.by_id.len(), MOST_OF_PROVIDER);
+    assert_eq!(sessions.by_id.len(), MAX_PROVIDER_SESSIONS);
     assert!(!sessions.is_live(id(0), now) && sessions.is_live(id(1), now));
 }
 
@@ -148,5 +148,5 @@ fn customers_displace_neither_the_provider_nor_a_quieter_customer() {
         open(&[format!("loud-{}", number % 50), "loud-0".to_owned()]);
     }
     assert!(oldest.iter().all(|id| sessions.is_live(*id, now)));
-    assert_eq!(sessions.by_id.len(), MOST_OF_CUSTOMERS + 1);
+    assert_eq!(sessions.by_id.len(), MAX_CUSTOMER_SESSIONS + 1);
 }

@@ -22,7 +22,7 @@ const BAD_CALLS_PERCENT: u64 = 2;
 const REFUSED_PERCENT: u64 = 5;
 
 /// Alerts about phones that do not work, although their telephone system answers.
-const CUT_OFF: [AlertKind; 5] = [
+const CUT_OFF_ALERTS: [AlertKind; 5] = [
     AlertKind::PhonesBlocked,
     AlertKind::PhonesGone,
     AlertKind::PhonesNotBack,
@@ -63,7 +63,7 @@ impl ComputeView<'_> {
             .open()
             .map(|open| &open.alert)
             .filter(|alert| {
-                AlertKind::of(alert).is_some_and(|kind| CUT_OFF.contains(&kind))
+                AlertKind::of(alert).is_some_and(|kind| CUT_OFF_ALERTS.contains(&kind))
                     && self.sees_alert(alert, None, rights)
             });
         let cut_off = BTreeSet::from_iter(open.map(|alert| &alert.subject.id)).len();

@@ -36,7 +36,7 @@ async fn add_address(mut call: Call) -> Result<Response, ApiError> {
         mac,
     } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
-    give_address(call, ComputeCommand::AddAddress { server, request }).await
+    submit_address_change(call, ComputeCommand::AddAddress { server, request }).await
 }
 
 async fn change_address(mut call: Call) -> Result<Response, ApiError> {
@@ -44,7 +44,7 @@ async fn change_address(mut call: Call) -> Result<Response, ApiError> {
     let old = address_from_path(&call)?;
     let PutServerAddress { network, address } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), None)?;
-    give_address(
+    submit_address_change(
         call,
         ComputeCommand::ChangeAddress {
             server,
@@ -65,7 +65,7 @@ async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn give_address(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {
+async fn submit_address_change(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {
     let write = call.write()?;
     let app = call.app.clone();
     respond::written(

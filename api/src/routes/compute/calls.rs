@@ -73,7 +73,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 /// The default number of calls on a page.
-const USUAL_CALLS: usize = 50;
+const DEFAULT_CALLS: usize = 50;
 const MAX_CALLS: usize = 200;
 /// The maximum number of calls in an exported file.
 const MAX_EXPORTED: usize = 10_000;
@@ -81,7 +81,7 @@ const MAX_EXPORTED: usize = 10_000;
 const MAX_TEXT_BYTES: usize = 256;
 const HOUR_MICROS: u64 = 3_600_000_000;
 /// Two hosts that see the same system record each of its messages at most this far apart.
-const SAME_WITHIN_MICROS: u64 = 150_000;
+const DUPLICATE_WINDOW_MICROS: u64 = 150_000;
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -138,7 +138,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         format,
     } = call.query()?;
     let (is_csv, default_limit, max_limit) = match format.as_deref() {
-        None | Some("json") => (false, USUAL_CALLS, MAX_CALLS),
+        None | Some("json") => (false, DEFAULT_CALLS, MAX_CALLS),
         Some("csv") => (true, MAX_EXPORTED, MAX_EXPORTED),
         Some(other) => {
             return Err(ApiError::invalid_parameter(
@@ -236,7 +236,7 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
     let mut seen = BTreeMap::new();
     messages.retain(|message| {
         seen.insert((message.inbound, message.text.clone()), message.micros)
-            .is_none_or(|at| message.micros - at >= SAME_WITHIN_MICROS)
+            .is_none_or(|at| message.micros - at >= DUPLICATE_WINDOW_MICROS)
     });
     Ok(CallTrace {
         call,

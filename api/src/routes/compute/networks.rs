@@ -164,7 +164,7 @@ fn parse_offer(customers: Vec<String>) -> ImageOffer {
 
 /// The default gateway. For a routed network it is link-local, so that it uses no address of the
 /// range.
-fn usual_gateway(range: IpNet, is_routed: bool) -> IpAddr {
+fn default_gateway(range: IpNet, is_routed: bool) -> IpAddr {
     match range {
         IpNet::V4(_) if is_routed => [169, 254, 1, 1].into(),
         IpNet::V6(_) if is_routed => [0xfe80, 0, 0, 0, 0, 0, 0, 1].into(),
@@ -215,7 +215,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     };
     let network = ServerNetwork {
         bridge: bridge.unwrap_or_else(|| ServerNetwork::default_bridge(&name)),
-        gateway: gateway.unwrap_or_else(|| usual_gateway(range, routing.is_routed)),
+        gateway: gateway.unwrap_or_else(|| default_gateway(range, routing.is_routed)),
         customer: short_name(customer.as_deref().unwrap_or(SYSTEM)),
         name,
         range,

@@ -31,7 +31,7 @@ use super::images::find_source;
 use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
 use super::{
-    LONGEST_NAME, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by,
+    MAX_NAME_LENGTH, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by,
 };
 use crate::app::App;
 use crate::credentials;
@@ -41,7 +41,7 @@ use crate::ports::MAILED_LINK;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
-use crate::routes::users::INVITATION;
+use crate::routes::users::INVITATION_LIFETIME;
 use crate::write::IdempotentWrite;
 
 pub(in crate::routes) const ROUTES: &[Route] =
@@ -203,7 +203,7 @@ fn user_command(
         last_name: last_name.trim().to_owned(),
         ..Profile::default()
     };
-    let (link, secret) = credentials::generate_link(&steps.app, INVITATION)?;
+    let (link, secret) = credentials::generate_link(&steps.app, INVITATION_LIFETIME)?;
     let created = UserCreated {
         user: steps.user_id(),
         profile,
@@ -510,6 +510,6 @@ async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, A
 fn name_with(customer: &str, suffix: &str) -> String {
     format!(
         "{customer:.length$}-{suffix}",
-        length = LONGEST_NAME - 1 - suffix.len()
+        length = MAX_NAME_LENGTH - 1 - suffix.len()
     )
 }

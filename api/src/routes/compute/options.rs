@@ -13,7 +13,7 @@ use crate::error::ApiError;
 use crate::routes::call::Call;
 
 /// The members that the requests for a new server and for a change have in common.
-pub(super) struct TypedOptions {
+pub(super) struct RawOptions {
     pub(super) cpus: Option<f64>,
     pub(super) time_zone: Option<String>,
     pub(super) disk_bytes: Option<u64>,
@@ -30,7 +30,7 @@ pub(super) struct TypedOptions {
     pub(super) cpu_model: Option<String>,
 }
 
-impl TypedOptions {
+impl RawOptions {
     pub(super) fn parse(self) -> Result<Vec<ServerOption>, ApiError> {
         let filter = |input: dto::AddressFilter| {
             parse_choice(
@@ -96,7 +96,7 @@ impl TypedOptions {
 }
 
 /// The members of both requests that say how a server is copied, taken over and placed.
-pub(super) struct TypedSafety {
+pub(super) struct RawSafetyOptions {
     pub(super) copy_every: Option<String>,
     pub(super) failover: Option<dto::OwnFailover>,
     pub(super) backup: Option<String>,
@@ -104,7 +104,7 @@ pub(super) struct TypedSafety {
     pub(super) together_with: Option<Vec<String>>,
 }
 
-impl TypedSafety {
+impl RawSafetyOptions {
     pub(super) fn parse(self, call: &Call) -> Result<Vec<ServerOption>, ApiError> {
         let views = call.app.ports.reads.views();
         let rights = call.rights()?;

@@ -19,7 +19,7 @@ use warp::reply::Response;
 
 use super::idle::{command_for, idle_deadline};
 use super::images::find_source;
-use super::options::{TypedOptions, TypedSafety};
+use super::options::{RawOptions, RawSafetyOptions};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
 use super::{find_host, find_server, is_auto, named_or_local_host, parse_choice, parse_field};
@@ -64,7 +64,7 @@ pub(super) fn check_for(rights: &Rights, server: &Server) -> String {
         .cloned()
         .unwrap_or_default();
     if rights.has(Privilege::ServerEnter) {
-        check.with_line()
+        check.to_unmasked_string()
     } else {
         check.to_string()
     }
@@ -200,7 +200,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
         .engine
         .or_else(|| form.iso.as_ref().map(|_| dto::EngineKind::Qemu));
     let source = chosen_source(&mut call, form.template, form.image, form.iso).await?;
-    let options = TypedOptions {
+    let options = RawOptions {
         cpus: form.cpus,
         time_zone: form.time_zone,
         disk_bytes: form.disk_bytes,
@@ -217,7 +217,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
         cpu_model: form.cpu_model,
     }
     .parse()?;
-    let safety = TypedSafety {
+    let safety = RawSafetyOptions {
         copy_every: form.copy_every,
         failover: form.failover,
         backup: form.backup,
@@ -381,7 +381,7 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
         rules: form.protection.map(parse_own_rules).transpose()?,
         ..ServerChange::default()
     };
-    let options = TypedOptions {
+    let options = RawOptions {
         cpus: form.cpus,
         time_zone: form.time_zone,
         disk_bytes: form.disk_bytes,
@@ -398,7 +398,7 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
         cpu_model: form.cpu_model,
     }
     .parse()?;
-    let safety = TypedSafety {
+    let safety = RawSafetyOptions {
         copy_every: form.copy_every,
         failover: form.failover,
         backup: form.backup,

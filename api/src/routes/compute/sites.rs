@@ -19,7 +19,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::server_access::api_error;
-use super::{LONGEST_NAME, is_name, named_or_local_host, requested_page, require_all_customers};
+use super::{MAX_NAME_LENGTH, is_name, named_or_local_host, requested_page, require_all_customers};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
@@ -149,7 +149,7 @@ async fn check_pairing(
     require_all_customers(rights)?;
     if !is_name(name) {
         let advice = format!(
-            "is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite"
+            "is not a name; use up to {MAX_NAME_LENGTH} of a-z, 0-9 and hyphens, as in offsite"
         );
         return Err(Refused::Invalid {
             field: "name",

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::de::IgnoredAny;
 
 /// The prefixes of the forms of user data that cloud-init knows.
-const STARTS: [&str; 7] = [
+const KNOWN_PREFIXES: [&str; 7] = [
     "#cloud-",
     "#!",
     "#include",
@@ -21,7 +21,7 @@ const MAX_BRACKETS: usize = 4_096;
 /// Why cloud-init could not use this text, and what to do.
 pub(super) fn validation_error(text: &str) -> Option<String> {
     let start = text.trim_start().to_ascii_lowercase();
-    if !STARTS.iter().any(|known| start.starts_with(known)) {
+    if !KNOWN_PREFIXES.iter().any(|known| start.starts_with(known)) {
         return Some(
             "cloud-init would ignore it; begin it with a line such as #cloud-config or #!/bin/sh"
                 .to_owned(),

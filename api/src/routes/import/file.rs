@@ -15,7 +15,7 @@ use crate::error::{ApiError, Code};
 
 /// The maximum number of lines in a file: the longest list, with three comments for each network.
 /// It also limits the networks, counting repeated ones, since a range may become hundreds.
-const MOST_LINES: usize = 1_000_000;
+const MAX_LINES: usize = 1_000_000;
 /// Networks that a host uses for itself and its customers: private, shared and unique local.
 const PRIVATE: [&str; 5] = [
     "10.0.0.0/8",
@@ -79,9 +79,9 @@ impl File {
             )
         };
         let lines = bytes.split_inclusive(|byte| *byte == b'\n').count();
-        if lines > MOST_LINES {
+        if lines > MAX_LINES {
             return Err(too_large(format!(
-                "the file has more than {MOST_LINES} lines"
+                "the file has more than {MAX_LINES} lines"
             )));
         }
         let mut file = Self::new(*list);
@@ -147,7 +147,7 @@ impl File {
     }
 
     fn is_too_long(&self) -> bool {
-        capacity(self.list) < self.entries.len() || self.networks > MOST_LINES
+        capacity(self.list) < self.entries.len() || self.networks > MAX_LINES
     }
 
     fn add(&mut self, line: usize, found: Found<'_>, options: &Options) {

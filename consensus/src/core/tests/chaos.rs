@@ -71,15 +71,15 @@ impl Chaos {
             94..95 => self.crash(id),
             95..96 => self.cut_or_join(id),
             96..97 => self.cluster.input(id, Input::Campaign),
-            97..99 => self.odd_requests(id),
-            _ => self.lose(),
+            97..99 => self.rare_event(id),
+            _ => self.lose_messages(),
         }
         self.check(id);
     }
 
     /// Makes one of the rarer things happen: a leadership transfer, a truncation of the log, or a
     /// fetch that succeeds or fails.
-    fn odd_requests(&mut self, id: HostId) {
+    fn rare_event(&mut self, id: HostId) {
         match self.random.next() % 5 {
             4 => self.cluster.input(
                 id,
@@ -108,7 +108,7 @@ impl Chaos {
 
     /// Truncates the log of a host at a random index.
     fn retire(&mut self, id: HostId) {
-        let (first, commit) = self.cluster.held(id);
+        let (first, commit) = self.cluster.base_and_commit(id);
         let base = first + self.random.next() % (commit - first + 1);
         if commit > 0 {
             self.cluster.retire(id, LogIndex::new(base));
@@ -157,7 +157,7 @@ impl Chaos {
         self.compared.remove(&id);
     }
 
-    fn lose(&mut self) {
+    fn lose_messages(&mut self) {
         let id = self.any_host();
         self.cluster.network.retain(|in_flight| in_flight.to != id);
     }

@@ -291,7 +291,7 @@ impl Cluster {
     }
 
     /// The base of a host's log and its commit index.
-    pub(super) fn held(&self, id: HostId) -> (u64, u64) {
+    pub(super) fn base_and_commit(&self, id: HostId) -> (u64, u64) {
         let host = &self.hosts[&id];
         let first = raft::Storage::first_index(host.core.node.store()).unwrap();
         (first - 1, host.core.status().commit.get())

@@ -256,6 +256,6 @@ fn a_snapshot_that_does_not_fit_the_log_is_ignored() {
     ];
     for (base, snapshot, name) in cases {
         cluster.input(host(1), Input::Retired { base, snapshot });
-        assert_eq!(cluster.held(host(1)).0, 0, "{name}");
+        assert_eq!(cluster.base_and_commit(host(1)).0, 0, "{name}");
     }
 }

@@ -232,7 +232,7 @@ async fn admit(
             shared
                 .services
                 .paths
-                .note_call(host, SocketAddr::new(source.to_canonical(), known.port()));
+                .note_incoming_address(host, SocketAddr::new(source.to_canonical(), known.port()));
         }
         return log(&Ended::WrongDirection { host }, Some(host));
     }

@@ -23,10 +23,10 @@ use super::{ACCEPT_PAUSE, PeerSender, Shared};
 
 /// Maximum size of a payload. With its headers, it fits the smallest packet that IPv6 never
 /// fragments (RFC 8200, section 5).
-pub const MAX_DATAGRAM: usize = 1_280 - 40 - 8 - HEAD - 16;
+pub const MAX_DATAGRAM: usize = 1_280 - 40 - 8 - HEADER_BYTES - 16;
 
 /// The size of the header: the sender's id and the datagram's number.
-const HEAD: usize = 16;
+const HEADER_BYTES: usize = 16;
 /// Each use of a connection's secret needs its own label (RFC 5705, section 4).
 const EXPORTER: &[u8] = b"EXPORTER-palisade-datagrams";
 
@@ -147,7 +147,7 @@ pub(super) async fn receive(
         Ok(socket) => socket,
         Err(error) => return tracing::warn!(%error, "cannot receive datagrams of other hosts"),
     };
-    let mut buffer = [0; HEAD + MAX_DATAGRAM + 16];
+    let mut buffer = [0; HEADER_BYTES + MAX_DATAGRAM + 16];
     loop {
         let received = tokio::select! {
             () = shared.stopped() => return,

@@ -38,13 +38,13 @@ const ASK_EVERY: Duration = Duration::from_secs(3);
 
 /// Asks members that should dial this host, and do not, whether this host still belongs to the
 /// cluster. They would not inform it otherwise, since no member connects to a removed host.
-pub(super) async fn keep_asking(shared: Arc<Shared>) {
+pub(super) async fn keep_checking_membership(shared: Arc<Shared>) {
     loop {
         tokio::select! {
             () = shared.stopped() => return,
             () = tokio::time::sleep(ASK_EVERY) => {}
         }
-        for (peer, address) in shared.missed_peers() {
+        for (peer, address) in shared.missing_peers() {
             connection::ask(&shared, peer, address).await;
         }
     }

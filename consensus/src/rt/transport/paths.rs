@@ -89,7 +89,7 @@ impl Paths {
         self.lock().named.get(&host) == Some(&address)
     }
 
-    pub(super) fn note_call(&self, host: HostId, from: SocketAddr) {
+    pub(super) fn note_incoming_address(&self, host: HostId, from: SocketAddr) {
         self.lock().seen.insert(host, from);
     }
 

@@ -13,7 +13,7 @@ const MAX_MEMBERS: usize = 64;
 const MAX_NON_MEMBERS: usize = 64;
 /// The limit for connections from one source. It is enough for several joining hosts behind one
 /// address, and is an eighth of [`MAX_NON_MEMBERS`].
-const MAX_OF_SOURCE: usize = 8;
+const MAX_PER_SOURCE: usize = 8;
 /// The prefix length of one IPv6 source. A subscriber usually has a whole /64.
 const SOURCE_BITS: u32 = 64;
 
@@ -79,7 +79,7 @@ impl Slots {
         // it.
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         let count = sources.get(&source).copied().unwrap_or_default();
-        if count >= MAX_OF_SOURCE {
+        if count >= MAX_PER_SOURCE {
             return None;
         }
         sources.insert(source, count + 1);
@@ -127,7 +127,7 @@ mod tests {
             ("192.0.2.1", "::ffff:192.0.2.1", "192.0.2.2"),
             ("2001:db8::1", "2001:db8::ffff:1", "2001:db8:0:1::1"),
         ] {
-            let mut taken: Vec<_> = (0..MAX_OF_SOURCE).map(|_| take(one).unwrap()).collect();
+            let mut taken: Vec<_> = (0..MAX_PER_SOURCE).map(|_| take(one).unwrap()).collect();
             assert!(take(same).is_none());
             assert!(take(other).is_some());
             taken.pop();

@@ -116,7 +116,7 @@ async fn a_removed_host_is_disconnected_and_stays_out() {
     let mut stranger = dial(&authority.tls(2), 2, &one).await.unwrap();
     greet(&mut stranger, hello(2)).await;
     assert!(is_closed(&mut stranger).await);
-    one.has_no_input();
+    one.assert_no_input();
 }
 
 /// A handler that knows the hosts up to this id, and assumes that higher ones have just joined.
@@ -212,7 +212,7 @@ async fn a_removed_host_is_informed_in_both_directions() {
             (event.from, event.input),
             (host(member), PeerInput::Removed)
         );
-        one.has_no_input();
+        one.assert_no_input();
     }
 }
 
@@ -222,7 +222,7 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
         let authority = Authority::new();
         let older = member.min(recreated);
         let newer = member.max(recreated);
-        let mut older = Node::start(older, [(newer, nowhere())], authority.tls(older));
+        let mut older = Node::start(older, [(newer, unused_address())], authority.tls(older));
         let address = older.transport.address();
         let peers_with = |peer, address| {
             let incarnation = (peer == recreated).then_some(Incarnation::new(7));
@@ -237,7 +237,7 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
         older
             .transport
             .sender()
-            .set_peers(peers_with(newer, nowhere()));
+            .set_peers(peers_with(newer, unused_address()));
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let mut newer_node = Node::start_on(listener, host(newer), [], authority.tls(newer));
         newer_node
@@ -262,7 +262,7 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
                 | PeerInput::TwinRefused { .. } => panic!("{event:?}"),
             }
         }
-        member_node.has_no_input();
+        member_node.assert_no_input();
     }
 }
 
@@ -284,13 +284,13 @@ async fn a_host_with_an_old_incarnation_is_disconnected() {
         (event.from, event.input),
         (host(2), PeerInput::Disconnected)
     );
-    one.has_no_input();
+    one.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_of_another_authority_are_refused() {
     let authority = Authority::new();
-    let one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let one = Node::start(1, [(2, unused_address())], authority.tls(1));
     // The host trusts the right CA and presents a certificate from the wrong one.
     let mut tls = Authority::new().tls(2);
     tls.ca_pem = authority.ca_pem();
@@ -300,10 +300,10 @@ async fn certificates_of_another_authority_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_of_another_cluster_are_refused() {
     let authority = Authority::new();
-    let one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let one = Node::start(1, [(2, unused_address())], authority.tls(1));
     let other = ClusterId::new([8; 16]);
     let tls = authority.tls_named(&[host_uri(other, host(2))]);
-    refused_with(careless_client(Some(&tls)), hello(2), one).await;
+    assert_refused_with(unverifying_client(Some(&tls)), hello(2), one).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -314,16 +314,16 @@ async fn certificates_that_name_no_host_or_two_are_refused() {
         let tls = authority.tls_named(names);
         let result = TlsSetup::new(&tls, CLUSTER, host(2)).map(drop);
         assert!(matches!(result, Err(TlsSetupError::OwnCertificate { .. })));
-        let one = Node::start(1, [(2, nowhere())], authority.tls(1));
-        refused_with(careless_client(Some(&tls)), hello(2), one).await;
+        let one = Node::start(1, [(2, unused_address())], authority.tls(1));
+        assert_refused_with(unverifying_client(Some(&tls)), hello(2), one).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_without_a_certificate_is_refused() {
     let authority = Authority::new();
-    let one = Node::start(1, [(2, nowhere())], authority.tls(1));
-    refused_with(careless_client(None), hello(2), one).await;
+    let one = Node::start(1, [(2, unused_address())], authority.tls(1));
+    assert_refused_with(unverifying_client(None), hello(2), one).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -343,7 +343,7 @@ async fn a_server_of_another_authority_gets_no_message() {
             .await
             .is_err()
     );
-    two.has_no_input();
+    two.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -355,7 +355,7 @@ async fn a_host_at_the_address_of_another_gets_no_message() {
     let address = listener.local_addr().unwrap();
     let five = Node::start_at(
         5,
-        [(host(1), address), (host(6), nowhere())],
+        [(host(1), address), (host(6), unused_address())],
         authority.tls(5),
     );
     let setup = TlsSetup::new(&authority.tls(6), CLUSTER, host(6)).unwrap();
@@ -370,13 +370,13 @@ async fn a_host_at_the_address_of_another_gets_no_message() {
         .await
         .unwrap();
     assert_eq!(received, []);
-    five.has_no_input();
+    five.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_strangers_keep_no_member_out() {
     let authority = Authority::new();
-    let mut one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let mut one = Node::start(1, [(2, unused_address())], authority.tls(1));
     let mut idle = Vec::new();
     for source in 2..=12 {
         // One source opens more connections than its share. The last ones are closed at once, so
@@ -400,21 +400,21 @@ async fn connect_from(last_octet: u8, to: &Node) -> TcpStream {
 #[tokio::test(flavor = "multi_thread")]
 async fn hosts_that_are_not_members_are_refused() {
     let authority = Authority::new();
-    let one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let one = Node::start(1, [(2, unused_address())], authority.tls(1));
     refused(&authority.tls(9), 9, hello(9), one).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_does_not_connect_to_itself() {
     let authority = Authority::new();
-    let one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let one = Node::start(1, [(2, unused_address())], authority.tls(1));
     refused(&authority.tls(1), 1, hello(1), one).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_host_with_the_lower_id_does_not_dial() {
     let authority = Authority::new();
-    let three = Node::start(3, [(2, nowhere())], authority.tls(3));
+    let three = Node::start(3, [(2, unused_address())], authority.tls(3));
     refused(&authority.tls(2), 2, hello(2), three).await;
 }
 
@@ -429,7 +429,7 @@ async fn greetings_must_match_the_certificate_and_the_cluster() {
     let mut bulk = hello(2);
     bulk.channel = Channel::Bulk;
     for greeting in [hello(3), other_cluster, newer, bulk] {
-        let one = Node::start(1, [(2, nowhere()), (3, nowhere())], authority.tls(1));
+        let one = Node::start(1, [(2, unused_address()), (3, unused_address())], authority.tls(1));
         refused(&authority.tls(2), 2, greeting, one).await;
     }
 }
@@ -437,7 +437,7 @@ async fn greetings_must_match_the_certificate_and_the_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_from_another_host_ends_the_connection() {
     let authority = Authority::new();
-    let mut one = Node::start(1, [(2, nowhere()), (3, nowhere())], authority.tls(1));
+    let mut one = Node::start(1, [(2, unused_address()), (3, unused_address())], authority.tls(1));
     let mut two = greeted(&authority, 2, &mut one).await;
     let honest = frame::encode(&raft(host(2), 5)).unwrap();
     two.write_all(&honest).await.unwrap();
@@ -447,14 +447,14 @@ async fn a_message_from_another_host_ends_the_connection() {
     two.write_all(&honest).await.unwrap();
     assert!(is_closed(&mut two).await);
     assert_eq!(one.event().await.input, PeerInput::Disconnected);
-    one.has_no_input();
+    one.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_frame_of_four_gibibytes_is_refused_by_its_header() {
     let authority = Authority::new();
     let huge = [255, 255, 255, 255, 2, 0];
-    let mut one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let mut one = Node::start(1, [(2, unused_address())], authority.tls(1));
     let mut two = greeted(&authority, 2, &mut one).await;
     two.write_all(&huge).await.unwrap();
     assert!(is_closed(&mut two).await);
@@ -462,7 +462,7 @@ async fn a_frame_of_four_gibibytes_is_refused_by_its_header() {
     let mut stranger = dial(&authority.tls(2), 2, &one).await.unwrap();
     stranger.write_all(&huge).await.unwrap();
     assert!(is_closed(&mut stranger).await);
-    one.has_no_input();
+    one.assert_no_input();
 }
 
 #[tokio::test]
@@ -489,7 +489,7 @@ async fn frames_with_a_wrong_length_type_or_content_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn recorded_bytes_cannot_be_replayed() {
     let authority = Authority::new();
-    let one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let one = Node::start(1, [(2, unused_address())], authority.tls(1));
     let tap = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
         .await
         .unwrap();
@@ -523,7 +523,7 @@ async fn recorded_bytes_cannot_be_replayed() {
     let mut replay = TcpStream::connect(one.transport.address()).await.unwrap();
     replay.write_all(&recorded).await.unwrap();
     assert!(is_closed(&mut replay).await);
-    one.has_no_input();
+    one.assert_no_input();
 }
 
 #[test]
@@ -616,7 +616,7 @@ impl Node {
         (from, message)
     }
 
-    fn has_no_input(mut self) {
+    fn assert_no_input(mut self) {
         assert_eq!(self.inbox.try_recv().ok(), None);
         assert!(self.transport.sender().connected().is_empty());
     }
@@ -640,7 +640,7 @@ fn at<const N: usize>(peers: [(HostId, SocketAddr); N]) -> Peers {
 
 /// Starts hosts 1 and 2 and connects them.
 async fn pair(authority: &Authority) -> (Node, Node) {
-    let mut one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let mut one = Node::start(1, [(2, unused_address())], authority.tls(1));
     let mut two = Node::start_at(2, [(host(1), one.transport.address())], authority.tls(2));
     one.connected_to(host(2)).await;
     two.connected_to(host(1)).await;
@@ -680,20 +680,20 @@ async fn greet(stream: &mut TlsStream<TcpStream>, hello: Hello) {
 
 async fn refused(tls: &PeerTls, id: u64, greeting: Hello, node: Node) {
     let setup = TlsSetup::new(tls, CLUSTER, host(id)).unwrap();
-    refused_with(setup.client, greeting, node).await;
+    assert_refused_with(setup.client, greeting, node).await;
 }
 
 /// Asserts that the connection is closed without any message.
-async fn refused_with(config: Arc<rustls::ClientConfig>, greeting: Hello, node: Node) {
+async fn assert_refused_with(config: Arc<rustls::ClientConfig>, greeting: Hello, node: Node) {
     if let Ok(mut stream) = connect(config, &node).await {
         greet(&mut stream, greeting).await;
         assert!(is_closed(&mut stream).await);
     }
-    node.has_no_input();
+    node.assert_no_input();
 }
 
 /// A client that accepts every server, to test what servers accept.
-fn careless_client(tls: Option<&PeerTls>) -> Arc<rustls::ClientConfig> {
+fn unverifying_client(tls: Option<&PeerTls>) -> Arc<rustls::ClientConfig> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = rustls::ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
@@ -821,6 +821,6 @@ fn host(id: u64) -> HostId {
 }
 
 /// An address without a listener.
-fn nowhere() -> SocketAddr {
+fn unused_address() -> SocketAddr {
     (Ipv4Addr::LOCALHOST, 9).into()
 }

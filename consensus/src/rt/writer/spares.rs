@@ -11,10 +11,10 @@ use log_format::wal::{SpareMaker, SpareProgress};
 /// While a spare file is ready, the thread rests this many times as long as it works. That leaves
 /// the log nine tenths of the disk's throughput, and a file is still prepared faster than a log
 /// with one producer fills one.
-const REST: u32 = 9;
+const REST_FACTOR: u32 = 9;
 
 /// Pause after an error. A disk rarely recovers or gets free space sooner.
-const TRY_AGAIN: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// The writer's handle of the thread. Dropping it ends the thread after its current step.
 pub(super) struct Spares {
@@ -72,12 +72,12 @@ fn run<D: Disk>(maker: &SpareMaker<D>, requests: &Receiver<()>) {
                 Ok(SpareProgress::Ready) => break,
                 // While no file is ready, the thread leaves the log half of the disk's throughput.
                 Ok(SpareProgress::Working) => {
-                    started.elapsed() * if maker.has_ready() { REST } else { 1 }
+                    started.elapsed() * if maker.has_ready() { REST_FACTOR } else { 1 }
                 }
                 Err(error) => {
                     // This error is not fatal. The process ends only if a batch finds no space.
                     tracing::warn!(%error, "cannot prepare a spare log file");
-                    TRY_AGAIN
+                    RETRY_PAUSE
                 }
             };
         }

@@ -16,7 +16,7 @@ use crate::core::PersistRequest;
 
 const DATA: &str = "/data";
 /// The number of syncs that opening a log causes.
-const OPENING: u64 = 1;
+const SYNCS_TO_OPEN: u64 = 1;
 /// Much longer than any test takes.
 const DEADLINE: Duration = Duration::from_secs(30);
 
@@ -28,7 +28,7 @@ fn queued_requests_share_one_sync() {
     let outcome = run.all(requests).unwrap();
     assert_eq!(outcome.persisted, 100);
     assert_eq!(outcome.sent, (1..=100).collect::<Vec<_>>());
-    assert_eq!(run.disk.syncs() - before, OPENING + 1);
+    assert_eq!(run.disk.syncs() - before, SYNCS_TO_OPEN + 1);
     assert_eq!(run.recovered().last.index, LogIndex::new(100));
 }
 
@@ -124,7 +124,7 @@ fn a_busy_writer_never_syncs_for_a_commit_index_alone() {
     let before = run.disk.syncs();
     let mut writing = run.writing();
     writing.write(commit(2, 1)).unwrap();
-    assert_eq!(run.disk.syncs() - before, OPENING);
+    assert_eq!(run.disk.syncs() - before, SYNCS_TO_OPEN);
     assert_eq!(writing.durable.number.load(Ordering::Acquire), 2);
     assert_eq!(writing.durable.commit.load(Ordering::Acquire), 0);
     writing.write_commit().unwrap();

@@ -104,7 +104,7 @@ impl MemoryDisk {
     }
 
     /// The bad sectors of files that have a name.
-    pub fn spoiled(&self) -> Vec<(PathBuf, Defect)> {
+    pub fn bad_sectors(&self) -> Vec<(PathBuf, Defect)> {
         let state = self.state();
         let is_bad = |defect: &&Defect| **defect != Defect::Unreadable { times: 0 };
         let names = state.names.iter();

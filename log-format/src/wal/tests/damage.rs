@@ -310,7 +310,7 @@ fn rot_after_the_start_is_an_error_and_never_a_wrong_entry() {
 
 #[test]
 fn a_full_disk_poisons_when_a_file_is_needed_and_not_before() {
-    let disk = Arc::new(MemoryDisk::with_capacity(SMALL + BLOCK_BYTES));
+    let disk = Arc::new(MemoryDisk::with_capacity(SMALL_FILE_BYTES + BLOCK_BYTES));
     let mut wal = create(&disk);
     append(&mut wal, 1, &[entry(1, 1, 10)]).unwrap();
     let error = wal.prepare_spare().unwrap_err();
@@ -333,12 +333,12 @@ fn a_full_disk_poisons_when_a_file_is_needed_and_not_before() {
 #[test]
 fn a_full_disk_costs_the_reserve_before_it_costs_a_batch() {
     let limits = SpaceLimits {
-        reserve_bytes: SMALL,
+        reserve_bytes: SMALL_FILE_BYTES,
         low_bytes: 0,
         low_percent: 0,
     };
     for is_idle in [false, true] {
-        let disk = Arc::new(MemoryDisk::with_capacity(2 * SMALL + BLOCK_BYTES));
+        let disk = Arc::new(MemoryDisk::with_capacity(2 * SMALL_FILE_BYTES + BLOCK_BYTES));
         let mut wal = create(&disk);
         let reserve = Reserve::new(Arc::clone(&disk), Path::new(DATA), limits);
         assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);

@@ -18,7 +18,7 @@ const LIMITS: SpaceLimits = SpaceLimits {
 #[test]
 fn files_double_as_the_log_fills_them_and_a_restart_keeps_their_size() {
     let disk = Arc::new(MemoryDisk::new());
-    let mut wal = growing(&disk);
+    let mut wal = create_growing_wal(&disk);
     prepare(&mut wal);
     assert_eq!(sizes(&disk), [8, 8, 8]);
     // A file that is left for an erasure was not filled.
@@ -51,7 +51,7 @@ fn files_double_as_the_log_fills_them_and_a_restart_keeps_their_size() {
 #[test]
 fn a_full_disk_takes_a_smaller_file_from_a_small_reserve() {
     let disk = Arc::new(MemoryDisk::with_capacity(26 * MIB));
-    let mut wal = growing(&disk);
+    let mut wal = create_growing_wal(&disk);
     let reserve = Reserve::new(Arc::clone(&disk), Path::new(DATA), LIMITS);
     assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);
     append_large(&mut wal, 1..=3);
@@ -67,7 +67,7 @@ fn a_full_disk_takes_a_smaller_file_from_a_small_reserve() {
 #[test]
 fn the_reserve_grows_with_the_files_if_there_is_room() {
     let disk = Arc::new(MemoryDisk::with_capacity(50 * MIB));
-    let mut wal = growing(&disk);
+    let mut wal = create_growing_wal(&disk);
     let reserve = Reserve::new(Arc::clone(&disk), Path::new(DATA), LIMITS);
     let reserve_mebibytes = || {
         assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);
@@ -81,7 +81,7 @@ fn the_reserve_grows_with_the_files_if_there_is_room() {
     assert_eq!(reserve_mebibytes(), 16);
 }
 
-fn growing(disk: &Arc<MemoryDisk>) -> Wal<MemoryDisk> {
+fn create_growing_wal(disk: &Arc<MemoryDisk>) -> Wal<MemoryDisk> {
     let setup = WalSetup {
         options: OPTIONS,
         ..setup(1)

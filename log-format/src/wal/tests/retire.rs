@@ -6,7 +6,7 @@ use crate::ids::HostId;
 /// Power cuts tried at each place.
 const CUTS: u64 = 6;
 /// More changes than anything here makes.
-const MOST_CHANGES: u64 = 400;
+const MAX_CHANGES: u64 = 400;
 
 #[test]
 fn only_whole_files_below_an_index_are_retired() {
@@ -65,7 +65,7 @@ fn files_with_uncommitted_entries_or_the_only_hard_state_stay() {
 
     // A file that was begun and never got a batch.
     let (mut wal, _) = open(&disk).unwrap();
-    wal.roll(SMALL).unwrap();
+    wal.roll(SMALL_FILE_BYTES).unwrap();
     let commit = Batch {
         hard_state: hard_state(1, 7),
         ..batch(&[])
@@ -107,7 +107,7 @@ fn a_retired_file_is_zeroed_completely_once_it_has_no_reader() {
     for spare in spares {
         assert!(spare.ends_with(".zero"), "{spare}");
         let bytes = disk.contents(&Path::new("/data/wal").join(spare)).unwrap();
-        assert_eq!(bytes.len() as u64, SMALL);
+        assert_eq!(bytes.len() as u64, SMALL_FILE_BYTES);
         assert!(bytes.iter().all(|byte| *byte == 0));
     }
     append_committed(&mut wal, 11, 10);
@@ -210,7 +210,7 @@ fn the_log_restarts_after_a_snapshot() {
     let (disk, mut wal) = long_log();
     let number = wal.current.next;
     let reader = wal.reader();
-    wal.reset(position(50, 3), &others(), hard_state(4, 50))
+    wal.reset(position(50, 3), &other_members(), hard_state(4, 50))
         .unwrap();
     assert_eq!(
         (reader.base(), reader.last()),
@@ -224,7 +224,7 @@ fn the_log_restarts_after_a_snapshot() {
     assert_eq!(log_files(&disk), ["0000000000000005.wal"]);
     assert_eq!(
         (wal.durable_hard_state(), wal.conf_state()),
-        (hard_state(4, 50), &others())
+        (hard_state(4, 50), &other_members())
     );
     drop(wal);
     disk.crash(3);
@@ -235,7 +235,7 @@ fn the_log_restarts_after_a_snapshot() {
     );
     assert_eq!(
         (recovered.hard_state, recovered.conf_state),
-        (hard_state(4, 50), others())
+        (hard_state(4, 50), other_members())
     );
     assert_eq!(wal.current.next.get(), number.get() + 1);
     let next = Batch {
@@ -254,11 +254,11 @@ fn the_log_restarts_after_a_snapshot() {
 #[test]
 fn a_file_that_was_begun_and_never_written_to_keeps_nothing_before_it() {
     let (disk, mut wal) = long_log();
-    wal.roll(SMALL).unwrap();
+    wal.roll(SMALL_FILE_BYTES).unwrap();
     drop(wal);
     disk.crash(3);
     let (mut wal, _) = open(&disk).unwrap();
-    wal.reset(position(50, 3), &others(), hard_state(4, 50))
+    wal.reset(position(50, 3), &other_members(), hard_state(4, 50))
         .unwrap();
     assert_eq!(log_files(&disk), ["0000000000000006.wal"]);
     drop(wal);
@@ -279,7 +279,7 @@ fn files_of_a_log_that_was_longer_than_the_snapshot_leave_its_position_alone() {
     }
     assert_eq!(log_files(&disk).len(), 4);
     // Files end with entries 3, 6 and 9, none of which is committed.
-    wal.reset(position(4, 3), &others(), hard_state(4, 4))
+    wal.reset(position(4, 3), &other_members(), hard_state(4, 4))
         .unwrap();
     assert_eq!(log_files(&disk).len(), 1);
     assert_eq!(
@@ -305,7 +305,7 @@ fn a_snapshot_that_does_not_fit_the_hard_state_is_refused_before_anything_is_wri
     let (disk, mut wal) = long_log();
     let writes = disk.writes();
     let mut refused = |position, hard_state| {
-        wal.reset(position, &others(), hard_state)
+        wal.reset(position, &other_members(), hard_state)
             .unwrap_err()
             .to_string()
     };
@@ -337,7 +337,7 @@ fn a_power_cut_while_the_log_restarts_leaves_the_old_or_the_new_one() {
     let (disk, wal) = long_log();
     drop(wal);
     let reset = |wal: &mut Wal<MemoryDisk>| {
-        wal.reset(position(50, 3), &others(), hard_state(4, 50))
+        wal.reset(position(50, 3), &other_members(), hard_state(4, 50))
             .is_ok()
     };
     let mut old_and_new_counts = [0, 0];
@@ -352,7 +352,7 @@ fn a_power_cut_while_the_log_restarts_leaves_the_old_or_the_new_one() {
                 (position(50, 3), hard_state(4, 50)),
                 "{case}"
             );
-            assert_eq!(recovered.conf_state, others(), "{case}");
+            assert_eq!(recovered.conf_state, other_members(), "{case}");
             assert_eq!(log_files(disk), ["0000000000000005.wal"], "{case}");
             let entries = [entry(51, 4, 100)];
             wal.append(&Batch {
@@ -436,7 +436,7 @@ fn long_entry(index: u64) -> LogEntry {
     entry(index, if index <= 5 { 1 } else { 2 }, 5_000)
 }
 
-fn others() -> ConfState {
+fn other_members() -> ConfState {
     ConfState::new([1, 5].map(HostId::new), [HostId::new(6)])
 }
 
@@ -472,7 +472,7 @@ fn at_every_change(
     mut work: impl FnMut(&mut Wal<MemoryDisk>) -> bool,
     mut check: impl FnMut(&Arc<MemoryDisk>, bool, &str),
 ) {
-    for changes in 0..MOST_CHANGES {
+    for changes in 0..MAX_CHANGES {
         let mut is_done = false;
         for seed in 0..CUTS {
             let disk = Arc::new(disk.fork());
@@ -487,7 +487,7 @@ fn at_every_change(
             return;
         }
     }
-    panic!("{MOST_CHANGES} changes were not enough");
+    panic!("{MAX_CHANGES} changes were not enough");
 }
 
 #[test]

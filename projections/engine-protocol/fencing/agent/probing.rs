@@ -40,7 +40,7 @@ pub(super) struct Gateway {
     /// When the gateway last answered, and with which MAC address.
     answer: Option<(Duration, Mac)>,
     /// The time of the first probe since that answer, and the number of such probes.
-    open_questions: Option<(Duration, u32)>,
+    unanswered_probes: Option<(Duration, u32)>,
     /// Since when the gateway has answered every probe.
     pub(super) steady_since: Option<Duration>,
 }
@@ -54,7 +54,7 @@ impl Gateway {
     /// which must not count against a gateway.
     pub(super) fn is_reached(&self, now: Duration) -> bool {
         let is_overdue = self
-            .open_questions
+            .unanswered_probes
             .is_some_and(|(since, _)| since + ANSWER_WITHIN <= now);
         self.is_fresh(now) || (self.answer.is_some() && !is_overdue)
     }
@@ -65,7 +65,7 @@ impl Gateway {
 
     /// Whether the gateway has missed a probe, but too few to count as silent.
     pub(super) fn is_undecided(&self) -> bool {
-        self.open_questions
+        self.unanswered_probes
             .is_some_and(|(_, count)| count < LOST_AFTER_PROBES)
     }
 }
@@ -99,7 +99,7 @@ pub(super) struct Probe {
     next_beacon: Duration,
     /// When an IP packet last came back, and how many were sent since.
     looped_at: Option<Duration>,
-    unlooped: u32,
+    loops_unreturned: u32,
     /// Since when the port is known to pass frames.
     passes_since: Option<Duration>,
     peers: BTreeMap<HostId, Peer>,
@@ -123,7 +123,7 @@ impl Probe {
             last_tick: now,
             next_beacon: now,
             looped_at: None,
-            unlooped: 0,
+            loops_unreturned: 0,
             passes_since: None,
             peers: BTreeMap::new(),
             doubters: BTreeSet::new(),
@@ -158,7 +158,7 @@ impl Probe {
         }
         if self.next_beacon <= now {
             self.next_beacon = now + PROBE_INTERVAL;
-            self.unlooped = self.unlooped.saturating_add(1);
+            self.loops_unreturned = self.loops_unreturned.saturating_add(1);
             let frames = self.broadcasts(host, now).into_iter().chain([Frame::Loop]);
             actions.extend(frames.map(|frame| AgentAction::Send(self.network.name.clone(), frame)));
         }
@@ -199,17 +199,17 @@ impl Probe {
 
     pub(super) fn is_in_doubt(&self, now: Duration) -> bool {
         self.gateway
-            .open_questions
+            .unanswered_probes
             .is_some_and(|(since, _)| since + DOUBT_AFTER <= now)
     }
 
     pub(super) fn ask_gateway(&mut self, now: Duration) -> AgentAction {
         let gateway = &mut self.gateway;
-        let (since, missed) = gateway.open_questions.unwrap_or((now, 0));
+        let (since, missed) = gateway.unanswered_probes.unwrap_or((now, 0));
         if missed > 0 {
             gateway.steady_since = None;
         }
-        gateway.open_questions = Some((since, missed.saturating_add(1)));
+        gateway.unanswered_probes = Some((since, missed.saturating_add(1)));
         gateway.asked_at = Some(now);
         // A gateway that answers is probed by unicast, which spares the guests a broadcast. After a
         // miss, unicast and broadcast alternate: its MAC address may have changed, or a switch may
@@ -228,7 +228,7 @@ impl Probe {
 
     /// Records the gateway's answer, and returns when its probe was sent; `None`: no probe is open.
     pub(super) fn hear_gateway(&mut self, mac: Mac, now: Duration) -> Option<Duration> {
-        self.gateway.open_questions.take()?;
+        self.gateway.unanswered_probes.take()?;
         self.gateway.answer = Some((now, mac));
         self.gateway.steady_since.get_or_insert(now);
         self.passes_since.get_or_insert(now);
@@ -237,7 +237,7 @@ impl Probe {
 
     pub(super) fn hear_loop(&mut self, now: Duration) {
         self.looped_at = Some(now);
-        self.unlooped = 0;
+        self.loops_unreturned = 0;
         self.passes_since.get_or_insert(now);
     }
 
@@ -272,7 +272,7 @@ impl Probe {
 
     /// Since when the gateway has not answered, once that is long enough to count as silent.
     fn silent_since(&self, now: Duration) -> Option<Duration> {
-        let (since, count) = self.gateway.open_questions?;
+        let (since, count) = self.gateway.unanswered_probes?;
         let has_waited = since.max(self.awake_since) + LOST_AFTER <= now + PROBE_INTERVAL;
         (has_waited && count >= LOST_AFTER_PROBES).then_some(since)
     }
@@ -318,7 +318,7 @@ impl Probe {
             .unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
         let has_waited = passes_since + LOST_AFTER <= now;
         let is_looping = is_recent(self.looped_at, now);
-        let is_filtered = !is_looping && has_waited && self.unlooped >= LOST_AFTER_PROBES;
+        let is_filtered = !is_looping && has_waited && self.loops_unreturned >= LOST_AFTER_PROBES;
         // A port that passes nothing at all says nothing about the firewall.
         let is_connected = gateway.is_some() || self.is_outvoted(now);
         let is_known = match is_connected {

@@ -62,18 +62,18 @@ struct SipCheck {
 
 // Checks of a server in doubt that has answered before repeat until it answers again.
 impl SipCheck {
-    fn is_pursued(&self) -> bool {
+    fn is_in_doubt_after_answering(&self) -> bool {
         self.status == ServerStatus::InDoubt && self.has_answered
     }
 
     fn is_due(&self, now: Duration) -> bool {
-        if self.round.is_some() || !(self.status == ServerStatus::Healthy || self.is_pursued()) {
+        if self.round.is_some() || !(self.status == ServerStatus::Healthy || self.is_in_doubt_after_answering()) {
             return false;
         }
         let Some((ended_at, number)) = self.ended else {
             return true;
         };
-        let uses_first_pauses = number == 0 || !self.has_answered || self.is_pursued();
+        let uses_first_pauses = number == 0 || !self.has_answered || self.is_in_doubt_after_answering();
         let pause = if uses_first_pauses {
             FIRST_PAUSES.get(number).unwrap_or(&QUIET_PAUSE)
         } else {
@@ -129,7 +129,7 @@ impl SipChecks {
             check.status = status_of(&check.target);
             let Some(round) = check.round else { continue };
             let is_healthy = check.status == ServerStatus::Healthy;
-            if check.is_pursued() || (is_healthy && now < round.began + ROUND_LASTS) {
+            if check.is_in_doubt_after_answering() || (is_healthy && now < round.began + ROUND_LASTS) {
                 if round.asked_at + REPEAT_INTERVAL <= now {
                     check.round = Some(Round {
                         asked_at: now,
@@ -153,7 +153,7 @@ impl SipChecks {
         // New servers go first during a burst. Afterwards the second rounds must keep up with them.
         let prefers_new = self.next_round + ROUND_INTERVAL <= now + BURST;
         let check =
-            due.max_by_key(|check| (check.is_pursued(), check.ended.is_none() == prefers_new))?;
+            due.max_by_key(|check| (check.is_in_doubt_after_answering(), check.ended.is_none() == prefers_new))?;
         check.round = Some(Round {
             began: now,
             asked_at: now,
@@ -178,7 +178,7 @@ impl SipChecks {
             return false;
         }
         self.checks.get(&server).is_some_and(|check| {
-            check.is_pursued()
+            check.is_in_doubt_after_answering()
                 && check
                     .round
                     .is_some_and(|round| round.began + ROUND_LASTS <= now)

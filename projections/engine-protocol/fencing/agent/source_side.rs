@@ -15,7 +15,7 @@ const LISTENING_LASTS: Duration = Duration::from_secs(2);
 /// How often the server's address is probed for a duplicate, and how long an answer is awaited.
 const ASK_INTERVAL: Duration = Duration::from_millis(400);
 /// The number of probes for a duplicate address. One is not enough, since a frame can be lost.
-const QUESTIONS: u8 = 2;
+const DUPLICATE_PROBES: u8 = 2;
 /// For this long a server that is off the network is reported as `Here`, since its lease is about
 /// to reopen. After that it must not delay its failover.
 const OPENS_WITHIN: Duration = Duration::from_secs(10);
@@ -117,7 +117,7 @@ impl SourceSide {
             let server = self.servers.get(&local.server)?;
             let questions = server.listening?.questions;
             let is_claimed = now < local.gate.claimed_at + ASK_INTERVAL;
-            let is_due = questions < QUESTIONS && !is_claimed && server.has_waited_for_answer(now);
+            let is_due = questions < DUPLICATE_PROBES && !is_claimed && server.has_waited_for_answer(now);
             is_due.then_some((Reverse(questions), server.asked_at))
         };
         let (_, next) = local_servers
@@ -134,7 +134,7 @@ impl SourceSide {
     }
 
     /// Records that another machine has answered for a server's address.
-    pub(super) fn note_rival(&mut self, local: &LocalServer, now: Duration) {
+    pub(super) fn record_duplicate_address(&mut self, local: &LocalServer, now: Duration) {
         if let Some(listening) = self
             .servers
             .get_mut(&local.server)
@@ -148,7 +148,7 @@ impl SourceSide {
     }
 
     /// Handles a notice about a server, and returns whether to answer with `Here`.
-    pub(super) fn is_here(
+    pub(super) fn handle_notice(
         &mut self,
         local: &LocalServer,
         notice: NoticeKind,
@@ -191,7 +191,7 @@ impl Server {
     fn has_listened(&self, now: Duration) -> bool {
         self.has_waited_for_answer(now)
             && self.listening.is_some_and(|listening| {
-                listening.since + LISTENING_LASTS <= now && listening.questions >= QUESTIONS
+                listening.since + LISTENING_LASTS <= now && listening.questions >= DUPLICATE_PROBES
             })
     }
 }

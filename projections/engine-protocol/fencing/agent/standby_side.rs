@@ -36,9 +36,9 @@ const AGENT_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 /// How often the server is probed, if the budget allows, and how long an answer is awaited.
 const ARP_INTERVAL: Duration = Duration::from_millis(400);
 /// The probe interval for a long-silent server, and the silence after which it applies.
-const SELDOM: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30));
+const SLOW_INTERVAL_AND_SILENCE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30));
 /// The number of unanswered probes after which a server can count as silent.
-const MISSES: usize = 3;
+const MISSES_FOR_SILENCE: usize = 3;
 
 /// Who has answered for a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,11 +63,11 @@ impl Holder {
     /// Whether the host's servers count as silent. The budget cannot probe each server of a dead
     /// host in time, so a few represent all.
     const fn is_silent(self) -> bool {
-        !self.is_alive && !self.has_answered_lately && self.misses >= MISSES
+        !self.is_alive && !self.has_answered_lately && self.misses >= MISSES_FOR_SILENCE
     }
 
     const fn is_undecided(self) -> bool {
-        !self.is_alive && self.misses < MISSES
+        !self.is_alive && self.misses < MISSES_FOR_SILENCE
     }
 }
 
@@ -118,7 +118,7 @@ impl Server {
 
     fn is_silent(&self, now: Duration) -> bool {
         self.unanswered_since + SILENT_AFTER <= now
-            && (self.misses >= MISSES || self.holder.is_silent())
+            && (self.misses >= MISSES_FOR_SILENCE || self.holder.is_silent())
     }
 
     fn count_silence_from(&mut self, now: Duration) {
@@ -154,10 +154,10 @@ impl Server {
     }
 
     fn is_arp_due(&self, now: Duration) -> bool {
-        let interval = if now < self.unanswered_since + SELDOM.1 {
+        let interval = if now < self.unanswered_since + SLOW_INTERVAL_AND_SILENCE.1 {
             ARP_INTERVAL
         } else {
-            SELDOM.0
+            SLOW_INTERVAL_AND_SILENCE.0
         };
         self.order.mode != WatchMode::Replace
             && self.is_reached
@@ -203,7 +203,7 @@ impl StandbySide {
     /// The networks on which something depends on every answer of the gateway.
     pub(super) fn urgent_networks(&self, now: Duration) -> BTreeSet<&str> {
         let is_urgent = |server: &&Server| {
-            server.order.mode != WatchMode::Replace && now < server.unanswered_since + SELDOM.1
+            server.order.mode != WatchMode::Replace && now < server.unanswered_since + SLOW_INTERVAL_AND_SILENCE.1
         };
         self.servers
             .values()
@@ -231,7 +231,7 @@ impl StandbySide {
             }
             if server.is_awaited && server.asked_at.is_some_and(|at| at + ARP_INTERVAL <= now) {
                 server.is_awaited = false;
-                server.misses = MISSES.min(server.misses + 1);
+                server.misses = MISSES_FOR_SILENCE.min(server.misses + 1);
             }
             let holder = holders.entry(server.order.holder).or_default();
             holder.is_alive |= server.has_answered_itself();
@@ -263,7 +263,7 @@ impl StandbySide {
         now: Duration,
     ) -> Option<AgentAction> {
         let rank = |server: &&mut Server| {
-            let is_undecided = (1..MISSES).contains(&server.misses);
+            let is_undecided = (1..MISSES_FOR_SILENCE).contains(&server.misses);
             (
                 !server.holder.is_undecided(),
                 !is_undecided,

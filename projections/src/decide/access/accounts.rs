@@ -99,7 +99,7 @@ impl User {
         self.profile.person(self.id)
     }
 
-    fn spend(&mut self, factor: Factor) {
+    fn consume_factor(&mut self, factor: Factor) {
         let Some(totp) = &mut self.totp else { return };
         match factor {
             Factor::None => return,
@@ -295,7 +295,7 @@ impl Accounts {
             AccountEvent::PasswordSet(set) => self.change(&set.user, |user| {
                 user.password = Some(set.password);
                 user.link = None;
-                user.spend(set.factor);
+                user.consume_factor(set.factor);
             }),
             AccountEvent::TotpEnrolled(TotpEnrolled {
                 user,
@@ -323,7 +323,7 @@ impl Accounts {
             AccountEvent::UserSignedIn(signed) => self.change(&signed.user, |user| {
                 user.signed_in = Some((at, signed.began.address));
                 user.has_used_address = true;
-                user.spend(signed.factor);
+                user.consume_factor(signed.factor);
             }),
             AccountEvent::ApiTokenCreated(created) => self.add_token(created, at),
             AccountEvent::ApiTokensRevoked(revoked) => {

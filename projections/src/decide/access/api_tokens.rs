@@ -15,7 +15,7 @@ const MAX_NETWORKS: usize = 64;
 
 impl Rules<'_> {
     pub(super) fn create_token(&self, mut created: ApiTokenCreated) -> Decided {
-        let user = self.own_or_managed(created.user.id, Privilege::TokenAdmin)?;
+        let user = self.own_or_managed_user(created.user.id, Privilege::TokenAdmin)?;
         self.rights.require_person()?;
         allow(
             !self.rights.lacks_second_factor,
@@ -76,7 +76,7 @@ impl Rules<'_> {
         let user = if is_revoking_itself {
             self.user(user.id)
         } else {
-            self.own_or_managed(user.id, Privilege::TokenAdmin)
+            self.own_or_managed_user(user.id, Privilege::TokenAdmin)
         }?;
         if let Some(unknown) = tokens.iter().find(|id| !user.tokens.contains(id)) {
             return Err(Refused::NotFound("token", unknown.to_string()));

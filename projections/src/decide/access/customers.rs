@@ -11,7 +11,7 @@ use crate::decide::RefusalText;
 /// The maximum number of customers, enough for a large provider.
 const MAX_CUSTOMERS: usize = 10_000;
 /// The maximum number of customers in the list of one user or token.
-const MAX_NAMED: usize = 256;
+const MAX_CUSTOMERS_PER_LIST: usize = 256;
 
 impl Rules<'_> {
     pub(super) fn create_customer(&self, customer: String) -> Decided {
@@ -63,11 +63,11 @@ impl Rules<'_> {
     pub(super) fn check_customers(&self, customers: &mut Vec<String>) -> Result<(), Refused> {
         customers.sort();
         customers.dedup();
-        if let Some(extra) = customers.get(MAX_NAMED) {
+        if let Some(extra) = customers.get(MAX_CUSTOMERS_PER_LIST) {
             return Err(Refused::invalid(
                 "partitions",
                 extra,
-                format!("is too many; name {MAX_NAMED} at most"),
+                format!("is too many; name {MAX_CUSTOMERS_PER_LIST} at most"),
             ));
         }
         customers

@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
 use super::reach::rate_limited_customers;
-use super::roles::{OF_OWN_SYSTEMS, SYSTEM, is_of_system, only_reads, privileges_of};
+use super::roles::{OWN_SYSTEM_PRIVILEGES, SYSTEM, is_of_system, only_reads, privileges_of};
 
 /// The question whether a user has a privilege for a customer's objects.
 #[derive(Debug, Clone, Copy)]
@@ -109,7 +109,7 @@ impl Accounts {
         if token_rights.lacks_second_factor {
             findings.push(Found::SecondFactorMissing);
         }
-        if is_of_system(privilege) && customer != SYSTEM && !OF_OWN_SYSTEMS.contains(&privilege) {
+        if is_of_system(privilege) && customer != SYSTEM && !OWN_SYSTEM_PRIVILEGES.contains(&privilege) {
             findings.push(Found::OnlyInSystem);
         }
         findings.push(if user_rights.reaches(customer) {

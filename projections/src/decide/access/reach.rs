@@ -237,7 +237,7 @@ impl Rights {
     }
 
     /// Whether the caller is this user, and not a token for only some of the user's customers.
-    pub fn is_wholly(&self, user: &User) -> bool {
+    pub fn is_user_with_all_customers(&self, user: &User) -> bool {
         self.user == Some(user.id) && self.covers(&user.profile.customers)
     }
 
@@ -248,7 +248,7 @@ impl Rights {
 
     /// Refuses a caller who may not act on a user. The user must have no right that the caller
     /// lacks, or the caller could gain that right through a new password or token.
-    pub fn require_over(
+    pub fn require_authority_over(
         &self,
         accounts: &Accounts,
         user: &User,
@@ -263,12 +263,12 @@ impl Rights {
 
     /// Whether the caller may see and end a session of this user. `user` is `None` for a session
     /// that a one-time password opened, which has every right.
-    pub fn rules_session_of(&self, accounts: &Accounts, user: Option<UserId>) -> bool {
+    pub fn may_manage_session_of(&self, accounts: &Accounts, user: Option<UserId>) -> bool {
         match user.and_then(|id| accounts.user(id)) {
             Some(user) => {
-                self.is_wholly(user)
+                self.is_user_with_all_customers(user)
                     || self
-                        .require_over(accounts, user, Privilege::UserEdit)
+                        .require_authority_over(accounts, user, Privilege::UserEdit)
                         .is_ok()
             }
             None => self.reaches_all() && self.privileges.len() == Privilege::ALL.len(),

@@ -109,7 +109,7 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
                 .iter()
                 .filter(|id| !model.sessions.has_ended(**id));
             let is_allowed = open_sessions
-                .all(|id| rights.rules_session_of(&model.accounts, model.sessions.user_of(*id)));
+                .all(|id| rights.may_manage_session_of(&model.accounts, model.sessions.user_of(*id)));
             allow(is_allowed, "you may not end the sessions of this user")
         }
         // The rules of these commands check the rights, which depend on the user concerned.
@@ -122,7 +122,7 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
 
 /// Appends the events that identify the caller to a decision, so that every change has an audit
 /// record.
-pub(in crate::decide) fn name_caller(
+pub(in crate::decide) fn append_caller_events(
     model: &Model,
     command: &Command,
     rights: &Rights,

@@ -21,7 +21,7 @@ pub const ADMINISTRATOR: &str = "administrator";
 /// The roles that a user may have in all customers at once.
 pub const GLOBAL_ROLES: [&str; 4] = [ADMINISTRATOR, "operator", "auditor", "viewer"];
 /// The privileges of protection that a customer has for its own systems.
-pub const OF_OWN_SYSTEMS: [Privilege; 3] = [SipRead, SipBlock, SipLists];
+pub const OWN_SYSTEM_PRIVILEGES: [Privilege; 3] = [SipRead, SipBlock, SipLists];
 /// The maximum number of custom roles.
 const MAX_ROLES: usize = 4_096;
 

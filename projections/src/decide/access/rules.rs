@@ -14,7 +14,7 @@ use super::sessions::Sessions;
 use crate::decide::{Caller, Rejection};
 
 /// The shortest time for which audit records are kept.
-const FEWEST_AUDIT_DAYS: u32 = 90;
+const MIN_AUDIT_DAYS: u32 = 90;
 
 pub(super) type Decided = Result<Vec<Event>, Refused>;
 
@@ -108,22 +108,22 @@ impl Rules<'_> {
     }
 
     /// Looks up a user that the caller may act on with this privilege.
-    pub(super) fn managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
+    pub(super) fn managed_user(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
         let user = self.user(id)?;
         self.rights
-            .require_over(self.accounts, user, privilege)
+            .require_authority_over(self.accounts, user, privilege)
             .map(|()| user)
     }
 
-    pub(super) fn own_or_managed(
+    pub(super) fn own_or_managed_user(
         &self,
         id: UserId,
         privilege: Privilege,
     ) -> Result<&User, Refused> {
-        if self.rights.is_wholly(self.user(id)?) {
+        if self.rights.is_user_with_all_customers(self.user(id)?) {
             self.user(id)
         } else {
-            self.managed(id, privilege)
+            self.managed_user(id, privilege)
         }
     }
 
@@ -164,9 +164,9 @@ impl Rules<'_> {
 
     fn keep_audit_for(&self, days: Option<u32>) -> Decided {
         self.rights.require(Privilege::AuditEdit)?;
-        if let Some(days) = days.filter(|days| *days < FEWEST_AUDIT_DAYS) {
+        if let Some(days) = days.filter(|days| *days < MIN_AUDIT_DAYS) {
             let advice =
-                format!("is too short; keep audit records for {FEWEST_AUDIT_DAYS} days at least");
+                format!("is too short; keep audit records for {MIN_AUDIT_DAYS} days at least");
             return Err(Refused::invalid("days", &days.to_string(), advice));
         }
         let before = self.accounts.audit_days();

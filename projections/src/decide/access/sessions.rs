@@ -11,7 +11,7 @@ use log_format::ids::{CredentialId, HostId, LogIndex, Origin, UserId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::cluster::hosts::is_member_itself;
+use crate::decide::cluster::hosts::require_own_report;
 use crate::decide::{Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -20,7 +20,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 pub const MAX_SESSIONS: usize = 1_024;
 /// The number of sessions that are remembered for one host. Ended ones are kept, so that a host
 /// which is behind cannot use them.
-const REMEMBERED: usize = 2 * MAX_SESSIONS;
+const MAX_REMEMBERED_SESSIONS: usize = 2 * MAX_SESSIONS;
 
 /// Open and recently ended sessions.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -139,7 +139,7 @@ impl Sessions {
                 .values()
                 .filter(|session| session.began.host == host)
         };
-        if host_sessions().count() >= REMEMBERED
+        if host_sessions().count() >= MAX_REMEMBERED_SESSIONS
             && let Some(oldest) =
                 host_sessions().min_by_key(|session| (session.is_open, session.changed))
         {
@@ -155,7 +155,7 @@ pub(in crate::decide) fn begin(
     origin: &Origin,
     sign_in: SignedIn,
 ) -> Result<Vec<Event>, Rejection> {
-    is_member_itself(model, origin, sign_in.host)?;
+    require_own_report(model, origin, sign_in.host)?;
     Ok(if model.sessions.by_id.contains_key(&sign_in.session) {
         Vec::new()
     } else {
@@ -169,7 +169,7 @@ pub(in crate::decide) fn fail(
     origin: &Origin,
     mut failed: SignInsFailed,
 ) -> Result<Vec<Event>, Rejection> {
-    is_member_itself(model, origin, failed.host)?;
+    require_own_report(model, origin, failed.host)?;
     failed.addresses.truncate(SignInsFailed::MAX_ADDRESSES);
     Ok(vec![failed.into()])
 }

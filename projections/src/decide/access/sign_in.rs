@@ -19,7 +19,7 @@ use super::rules::{Decided, Rules};
 const STEP_SECONDS: u64 = 30;
 /// The number of TOTP time steps by which a code may differ from the leader's clock: one for the
 /// phone, one for the host. Accepting a step far ahead would lock the user out until then.
-const MOST_STEPS_OFF: u64 = 2;
+const MAX_STEP_DRIFT: u64 = 2;
 
 /// The TOTP time step at a time.
 pub const fn totp_step(now: Timestamp) -> u64 {
@@ -51,7 +51,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn issue_link(&self, issued: PasswordLinkIssued) -> Decided {
-        let user = self.managed(issued.user.id, Privilege::UserEdit)?;
+        let user = self.managed_user(issued.user.id, Privilege::UserEdit)?;
         self.rights.require_person()?;
         allow(
             self.rights.user != Some(user.id),
@@ -119,7 +119,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn remove_factor(&self, id: UserId) -> Decided {
-        let user = self.own_or_managed(id, Privilege::UserEdit)?;
+        let user = self.own_or_managed_user(id, Privilege::UserEdit)?;
         self.rights.require_person()?;
         Ok(user
             .totp
@@ -159,7 +159,7 @@ impl Rules<'_> {
             Factor::Step(step) => {
                 !totp.is_locked()
                     && totp.step < step
-                    && step.abs_diff(totp_step(self.now)) <= MOST_STEPS_OFF
+                    && step.abs_diff(totp_step(self.now)) <= MAX_STEP_DRIFT
             }
             Factor::RecoveryCode(hash) => totp.recovery_codes.contains(&hash),
         });

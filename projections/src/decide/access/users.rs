@@ -30,7 +30,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn change_user(&self, mut changed: UserChanged) -> Decided {
-        let user = self.managed(changed.user, Privilege::UserEdit)?;
+        let user = self.managed_user(changed.user, Privilege::UserEdit)?;
         self.check_profile(user.id, &mut changed.after)?;
         let is_own_token = self.rights.token.is_some() && self.rights.user == Some(user.id);
         allow(
@@ -45,7 +45,7 @@ impl Rules<'_> {
         }
         let is_suspended = changed.after.status == UserStatus::Suspended;
         if is_suspended || changed.after.role != ADMINISTRATOR {
-            self.keep_an_administrator(user)?;
+            self.refuse_if_last_administrator(user)?;
         }
         let mut events = vec![changed.into()];
         if is_suspended {
@@ -59,8 +59,8 @@ impl Rules<'_> {
     }
 
     pub(super) fn remove_user(&self, id: UserId) -> Decided {
-        let user = self.managed(id, Privilege::UserEdit)?;
-        self.keep_an_administrator(user)?;
+        let user = self.managed_user(id, Privilege::UserEdit)?;
+        self.refuse_if_last_administrator(user)?;
         let removed = UserRemoved {
             user: user.person(),
         }
@@ -72,7 +72,7 @@ impl Rules<'_> {
             .collect())
     }
 
-    fn keep_an_administrator(&self, leaving_user: &User) -> Result<(), Refused> {
+    fn refuse_if_last_administrator(&self, leaving_user: &User) -> Result<(), Refused> {
         if self
             .accounts
             .administrators()

@@ -9,11 +9,11 @@ use super::refused::Refused;
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum bytes of a role's or customer's name, as for a DNS label.
-const LONGEST_NAME: usize = 63;
+const MAX_NAME_BYTES: usize = 63;
 /// The maximum bytes of free text. A first and a last name together fit into a [`Text`].
-const LONGEST_TEXT: usize = 127;
+const MAX_TEXT_BYTES: usize = 127;
 /// The maximum bytes of an e-mail address (RFC 5321).
-const LONGEST_EMAIL: usize = 254;
+const MAX_EMAIL_BYTES: usize = 254;
 
 /// ASCII spellings of the Latin letters that Unicode does not decompose.
 const SPELLINGS: [(char, &str); 9] = [
@@ -66,7 +66,7 @@ pub fn short_name(input: &str) -> String {
         }
     }
     let mut name = Vec::from_iter(ascii_spelling.split_whitespace()).join("-");
-    name.truncate(LONGEST_NAME);
+    name.truncate(MAX_NAME_BYTES);
     if name.is_empty() {
         let hash =
             CanonicalHasher::of(|out| composed(&input.trim().to_lowercase()).into_bytes().put(out));
@@ -109,11 +109,11 @@ pub(super) fn check_name(name: &str) -> Result<(), Refused> {
         && name
             .chars()
             .all(|letter| is_plain(letter) || "-_.".contains(letter));
-    if has_form && name.len() <= LONGEST_NAME {
+    if has_form && name.len() <= MAX_NAME_BYTES {
         return Ok(());
     }
     let advice =
-        format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in city-bank");
+        format!("is not a name; use up to {MAX_NAME_BYTES} of a-z, 0-9 and hyphens, as in city-bank");
     Err(Refused::invalid("name", name, advice))
 }
 
@@ -125,7 +125,7 @@ pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
         .split_once('@')
         .is_some_and(|(local, domain)| is_part(local) && is_part(domain));
     if has_form
-        && email.len() <= LONGEST_EMAIL
+        && email.len() <= MAX_EMAIL_BYTES
         && is_visible(email)
         && email == email.to_lowercase()
     {
@@ -139,13 +139,13 @@ pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
 }
 
 pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
-    if text.len() <= LONGEST_TEXT && is_visible_except_joiners(text) {
+    if text.len() <= MAX_TEXT_BYTES && is_visible_except_joiners(text) {
         return Ok(());
     }
     Err(Refused::invalid(
         field,
         text,
-        format!("is not one line of up to {LONGEST_TEXT} bytes of visible text"),
+        format!("is not one line of up to {MAX_TEXT_BYTES} bytes of visible text"),
     ))
 }
 

@@ -7,8 +7,8 @@ use log_format::event::{AddressChange, Event, HostRenumbered, HostRole};
 use log_format::ids::Origin;
 use log_format::time::Timestamp;
 
-use super::hosts::{MAX_ADDRESSES_OF_HOST, is_member_itself, released};
-use crate::address::{canonical, special};
+use super::hosts::{MAX_ADDRESSES_OF_HOST, require_own_report, release_events};
+use crate::address::{canonical, special_meaning};
 use crate::decide::{Model, Rejection};
 
 /// Decides on a host's report of its addresses. Hosts repeat reports, so one that cannot be applied
@@ -25,13 +25,13 @@ pub(in crate::decide) fn report(
     }: HostRenumbered,
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
-    is_member_itself(model, origin, host)?;
+    require_own_report(model, origin, host)?;
     let hosts = &model.hosts;
     let compute = &model.compute;
     let (old_addresses, old_peer) = hosts.reached_at(host);
     let is_free = |address: &IpAddr| {
         hosts.role(host) != Some(HostRole::SensorOnly)
-            && (hosts.owner(*address).is_none() || special(*address).is_some())
+            && (hosts.owner(*address).is_none() || special_meaning(*address).is_some())
             && compute.holder_of_address(*address).is_none()
     };
     let accepted = addresses
@@ -61,7 +61,7 @@ pub(in crate::decide) fn report(
         return Ok(Vec::new());
     }
     let addresses = Vec::from_iter(addresses);
-    let released = released(model, &addresses, now);
+    let released = release_events(model, &addresses, now);
     Ok([
         vec![
             HostRenumbered {

@@ -32,7 +32,7 @@ pub const MAX_ROLLED_UP: usize = 1_024;
 /// Minimum age of a chapter before its attack data is erased. Failed authentications count for a
 /// minute, and which ones count depends on events of the minute before. After this time no state
 /// depends on them.
-pub const KEPT_AT_LEAST: Duration = Duration::from_secs(180);
+pub const MIN_AGE_FOR_ERASURE: Duration = Duration::from_secs(180);
 /// Bytes of an Ed25519 signature (RFC 8032).
 const SIGNATURE_BYTES: usize = 64;
 const NANOS_PER_DAY: u64 = 86_400_000_000_000;
@@ -322,7 +322,7 @@ pub(in crate::decide) fn erase(
         return Err(Rejection::AlreadyErased { chapter, upto });
     }
     let (&Chapter { last, cut_at, .. }, _) = model.chapters.sealed(chapter)?;
-    let free_from = cut_at.after(KEPT_AT_LEAST);
+    let free_from = cut_at.after(MIN_AGE_FOR_ERASURE);
     if at < free_from {
         return Err(Rejection::ChapterTooYoung { chapter, free_from });
     }

@@ -13,7 +13,7 @@ use log_format::ids::{HostId, Incarnation, JoinTokenId, Origin};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::address::{canonical, special};
+use crate::address::{canonical, special_meaning};
 use crate::decide::{Model, RefusalText, Rejection, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -428,7 +428,7 @@ pub(in crate::decide) fn join(
     for address in addresses
         .iter()
         .copied()
-        .filter(|address| special(*address).is_none())
+        .filter(|address| special_meaning(*address).is_none())
     {
         if let Some(host) = model
             .hosts
@@ -473,7 +473,7 @@ fn former_identity(
 ) -> Option<HostId> {
     let is_former_identity = |(_, host): &(HostId, &Host)| {
         let is_own = |address: &IpAddr| {
-            special(*address).is_none() || host.peer.is_none_or(|address| address == peer)
+            special_meaning(*address).is_none() || host.peer.is_none_or(|address| address == peer)
         };
         host.name == *name
             && matches!(host.state, HostState::Inactive { .. })
@@ -571,15 +571,15 @@ fn free_id(model: &Model) -> Result<HostId, Rejection> {
 
 /// Enrols a host and releases its addresses, which may have been blocked before.
 fn enrol_and_release(model: &Model, enrolled: HostEnrolled, now: Timestamp) -> Vec<Event> {
-    let released = released(model, &enrolled.addresses, now);
+    let released = release_events(model, &enrolled.addresses, now);
     [vec![Event::Host(HostEvent::Enrolled(enrolled))], released].concat()
 }
 
-pub(super) fn released(model: &Model, addresses: &[IpAddr], now: Timestamp) -> Vec<Event> {
+pub(super) fn release_events(model: &Model, addresses: &[IpAddr], now: Timestamp) -> Vec<Event> {
     let blocked = addresses
         .iter()
         .copied()
-        .filter(|address| model.addresses.lists(*address, now));
+        .filter(|address| model.addresses.is_listed(*address, now));
     let released = blocked.map(|source| {
         let cause = ReleaseCause::Manual { by: Actor::System };
         Event::Denylist(DenylistEvent::AddressReleased(AddressReleased {
@@ -651,7 +651,7 @@ pub(in crate::decide) fn announce_key(
     announced: HostKeyAnnounced,
 ) -> Result<Vec<Event>, Rejection> {
     let HostKeyAnnounced { host, key } = announced;
-    is_member_itself(model, origin, host)?;
+    require_own_report(model, origin, host)?;
     let known_incarnation = model.hosts.member(host).and_then(|host| host.incarnation);
     if known_incarnation.is_some_and(|known_incarnation| known_incarnation != origin.incarnation) {
         return Err(Rejection::IncarnationMismatch { host });
@@ -671,7 +671,7 @@ pub(in crate::decide) fn switch(
     observed_at: Timestamp,
     switched: HostSwitched,
 ) -> Result<Vec<Event>, Rejection> {
-    is_member_itself(model, origin, switched.host)?;
+    require_own_report(model, origin, switched.host)?;
     let is_new = switched.mode == EnforcementMode::Watch
         && model.hosts.switched_at(switched.host) < observed_at;
     if model.hosts.switch(switched.host) == switched.mode && !is_new {
@@ -710,7 +710,7 @@ pub(in crate::decide) fn record_test(
     origin: &Origin,
     tested: ProtectionTested,
 ) -> Result<Vec<Event>, Rejection> {
-    is_member_itself(model, origin, tested.host)?;
+    require_own_report(model, origin, tested.host)?;
     Ok(vec![tested.into()])
 }
 
@@ -726,7 +726,7 @@ pub(in crate::decide) fn drop_spool(
         to,
         count,
     } = dropped;
-    is_member_itself(model, origin, host)?;
+    require_own_report(model, origin, host)?;
     // Zero means unknown. A range that ends before it begins allows no other count.
     let field = "count";
     let least = u64::from(to < from);
@@ -749,7 +749,7 @@ pub(in crate::decide) fn drop_spool(
 }
 
 /// Refuses reports about other hosts, and reports of hosts outside the cluster.
-pub(in crate::decide) fn is_member_itself(
+pub(in crate::decide) fn require_own_report(
     model: &Model,
     origin: &Origin,
     host: HostId,

@@ -25,7 +25,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum and default lifetime of a token: long enough to type it on another machine.
 pub const MAX_JOIN_TOKEN_SECONDS: u64 = 900;
-const LONGEST: Duration = Duration::from_secs(MAX_JOIN_TOKEN_SECONDS);
+const MAX_LIFETIME: Duration = Duration::from_secs(MAX_JOIN_TOKEN_SECONDS);
 /// The maximum number of tokens, including used, revoked and expired ones that are still
 /// remembered. Fewer hosts than this join within an hour.
 pub const MAX_JOIN_TOKENS: usize = 256;
@@ -52,7 +52,7 @@ impl JoinToken {
     /// maximum lifetime left was issued with a wrong clock, and counts as expired.
     pub fn has_expired(&self, now: Times) -> bool {
         let time_left = self.expires.since(now.clock);
-        self.void_at <= now.log || time_left.is_zero() || time_left > LONGEST + CLOCK_TOLERANCE
+        self.void_at <= now.log || time_left.is_zero() || time_left > MAX_LIFETIME + CLOCK_TOLERANCE
     }
 }
 
@@ -98,7 +98,7 @@ impl JoinTokens {
         let void_at = if at < expires {
             expires
         } else {
-            at.after(LONGEST)
+            at.after(MAX_LIFETIME)
         };
         self.by_id.insert(
             *token,

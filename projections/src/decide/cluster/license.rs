@@ -25,9 +25,9 @@ use crate::digest::{Canonical, CanonicalHasher};
 use crate::license::{LicenseFile, LicenseRefused};
 
 /// How long before its expiry a licence is reported, which leaves time to order another one.
-const WARNING: Duration = Duration::from_secs(30 * 86_400);
+const WARNING_PERIOD: Duration = Duration::from_secs(30 * 86_400);
 /// How long after a licence's expiry hosts may still join.
-const GRACE: Duration = Duration::from_secs(14 * 86_400);
+const GRACE_PERIOD: Duration = Duration::from_secs(14 * 86_400);
 
 /// The licence in force, if there is one.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -70,12 +70,12 @@ impl LicenseState {
 impl License {
     /// The end of the grace period, after which no host may join.
     pub fn grace_until(&self) -> Timestamp {
-        self.terms.expires_at.after(GRACE)
+        self.terms.expires_at.after(GRACE_PERIOD)
     }
 
     /// The licence's state at a time of the log.
     pub fn state(&self, now: Timestamp) -> LicenseState {
-        if now < self.terms.expires_at.before(WARNING) {
+        if now < self.terms.expires_at.before(WARNING_PERIOD) {
             LicenseState::Valid
         } else if now < self.terms.expires_at {
             LicenseState::Expiring

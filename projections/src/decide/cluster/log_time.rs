@@ -17,7 +17,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(120);
 /// The factor by which the log's time slows down while it is ahead. It is small so that the clock
 /// catches up soon, because reports of failed authentications count as late until then.
-const SLOWER: u32 = 2;
+const SLOWDOWN_FACTOR: u32 = 2;
 
 /// One moment, as the log's time and as a host's clock time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ impl Times {
 
     /// The time of a log that is ahead, after `passed` of real time.
     pub fn slowed(log: Timestamp, passed: Duration) -> Timestamp {
-        log.after(passed / SLOWER)
+        log.after(passed / SLOWDOWN_FACTOR)
     }
 
     /// The log's time when the clock shows `clock`.
@@ -74,7 +74,7 @@ impl LogTime {
 
     /// Adjusts the end times in a decision's events, so that the requested durations hold in real
     /// time.
-    pub(in crate::decide) fn fit(self, events: &mut [Event], command: &CommandBody, now: Times) {
+    pub(in crate::decide) fn adjust_end_times(self, events: &mut [Event], command: &CommandBody, now: Times) {
         if self.ahead.is_none() || !now.is_log_ahead() {
             return;
         }

@@ -12,7 +12,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::alert_kinds::{AlertKind, FRAUD_LASTS, TEST_AGAIN, fits_an_event};
+use crate::alert_kinds::{AlertKind, FRAUD_LASTS, TEST_AGAIN, count_fitting_in_event};
 use crate::decide::{Model, RefusalText, Refused, SYSTEM};
 
 /// The maximum number of open alerts. Each host may open a quarter of them, so that it cannot crowd
@@ -341,7 +341,7 @@ fn with_messages(
     is_silenced: impl Fn(&Alert) -> bool,
     is_beginning: bool,
 ) -> Vec<Event> {
-    alerts.truncate(fits_an_event(&alerts));
+    alerts.truncate(count_fitting_in_event(&alerts));
     let (silenced, notified): (Vec<_>, Vec<_>) = alerts.into_iter().partition(is_silenced);
     let messages = messages_about(model, &notified, is_beginning);
     let event = |(alerts, is_silenced)| match is_beginning {

@@ -161,8 +161,8 @@ fn choose_notifications(
     MailChosen { user, choice }: &MailChosen,
 ) -> Result<Option<Event>, Refused> {
     let user = visible_user(model, rights, user.id)?;
-    if !rights.is_wholly(user) {
-        rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
+    if !rights.is_user_with_all_customers(user) {
+        rights.require_authority_over(&model.accounts, user, Privilege::UserEdit)?;
     }
     let wants_any = |choice: &MailChoice| *choice != MailChoice::default();
     if wants_any(choice) {
@@ -191,8 +191,8 @@ fn choose_alerts(
 ) -> Result<Option<Event>, Refused> {
     let user = visible_user(model, rights, chosen.user.id)?;
     let is_wanted = chosen.is_wanted;
-    if !rights.is_wholly(user) {
-        rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
+    if !rights.is_user_with_all_customers(user) {
+        rights.require_authority_over(&model.accounts, user, Privilege::UserEdit)?;
     }
     let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read for all customers";
     allow(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
@@ -243,7 +243,7 @@ fn request_login_mail(
     ordered: LoginMailOrdered,
 ) -> Result<Event, Refused> {
     let user = visible_user(model, rights, ordered.user.id)?;
-    rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
+    rights.require_authority_over(&model.accounts, user, Privilege::UserEdit)?;
     if model.mail.server.is_none() {
         return Err(Refused::NoMailServer);
     }

@@ -129,7 +129,7 @@ struct Histories {
 }
 
 impl Histories {
-    fn within(&self, source: IpAddr, now: Timestamp) -> u32 {
+    fn count_recent(&self, source: IpAddr, now: Timestamp) -> u32 {
         let still_counts = |at: &&Timestamp| now < at.after(HISTORY);
         let count = self.blocks.get(&source).map_or(0, |history| {
             history.blocks.iter().filter(still_counts).count()
@@ -269,7 +269,7 @@ impl Addresses {
     }
 
     /// Whether releasing exactly this address would end a rule.
-    pub(crate) fn lists(&self, address: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn is_listed(&self, address: IpAddr, now: Timestamp) -> bool {
         self.denied.get(&IpNet::from(address), now).is_some()
             || self
                 .blocks
@@ -280,7 +280,7 @@ impl Addresses {
 
     /// The number of an address's dynamic blocks that still count towards the denylist.
     pub(crate) fn blocks_counted(&self, source: IpAddr, now: Timestamp) -> u32 {
-        self.histories.within(source, now)
+        self.histories.count_recent(source, now)
     }
 
     /// Whether an administrator released the source after `observed_at`.

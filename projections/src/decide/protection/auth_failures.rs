@@ -102,12 +102,12 @@ impl Window {
         let live = self
             .buckets
             .iter()
-            .filter(|bucket| counts(bucket.second, second));
+            .filter(|bucket| is_in_window(bucket.second, second));
         live.fold(Tally::NOTHING, |sum, bucket| sum.and(bucket.tally))
     }
 
     fn add(&mut self, second: u64, tally: Tally) {
-        self.buckets.retain(|bucket| counts(bucket.second, second));
+        self.buckets.retain(|bucket| is_in_window(bucket.second, second));
         match self.buckets.back_mut() {
             Some(bucket) if bucket.second == second => bucket.tally = bucket.tally.and(tally),
             Some(_) | None => self.buckets.push_back(Bucket { second, tally }),
@@ -197,7 +197,7 @@ impl AuthFailures {
         for (source, mut window) in std::mem::take(&mut self.sources) {
             window
                 .buckets
-                .retain(|bucket| counts(bucket.second, second));
+                .retain(|bucket| is_in_window(bucket.second, second));
             if !window.buckets.is_empty() {
                 kept.ages_mut(&window).insert((window.last(), source));
                 kept.sources.insert(source, window);
@@ -220,7 +220,7 @@ impl AuthFailures {
     fn forget_before(&mut self, second: u64) {
         let expired_source = |ages: &BTreeSet<(u64, IpAddr)>| {
             ages.first()
-                .filter(|(last, _)| !counts(*last, second))
+                .filter(|(last, _)| !is_in_window(*last, second))
                 .map(|(_, source)| *source)
         };
         while let Some(source) =
@@ -260,7 +260,7 @@ const fn second_of(at: Timestamp) -> u64 {
 
 /// Whether a failed authentication of `second` counts at `now`. The window is at most a minute, and
 /// up to a second shorter.
-const fn counts(second: u64, now: u64) -> bool {
+const fn is_in_window(second: u64, now: u64) -> bool {
     now < second.saturating_add(WINDOW_SECONDS)
 }
 

@@ -54,7 +54,7 @@ struct Offence {
     /// The address, or the first address of a network.
     source: IpAddr,
     scope: Scope,
-    due: DueBlock,
+    due_block: DueBlock,
     reason: BlockReason,
     block: BlockId,
     seen: Observer,
@@ -110,7 +110,7 @@ fn report_attack(
         victim: canonical(observed.victim),
         ..observed
     };
-    let offence = due(observed.sanction, observed.evidence).map(|due| {
+    let offence = due_block(observed.sanction, observed.evidence).map(|due| {
         let (source, scope) = block_target(observed.source, observed.scope, due);
         let reason = BlockReason::Attack {
             rule: observed.rule,
@@ -123,7 +123,7 @@ fn report_attack(
         Offence {
             source,
             scope,
-            due,
+            due_block: due,
             reason,
             block,
             seen: observer,
@@ -202,7 +202,7 @@ fn count_auth_failures(
         .filter_map(|(source, added)| {
             let tally = model.auth_failures.tally(source, at).and(added);
             let evidence = tally.triggers(limit)?;
-            let due = due(Sanction::Block, evidence)?;
+            let due = due_block(Sanction::Block, evidence)?;
             let reason = auth_failures_reason(source, evidence, tally.total());
             let scope = Scope::Address;
             let sanction = sanction(
@@ -210,7 +210,7 @@ fn count_auth_failures(
                 Offence {
                     source,
                     scope,
-                    due,
+                    due_block: due,
                     reason,
                     block,
                     seen: observer,
@@ -417,7 +417,7 @@ pub(in crate::decide) fn expire(model: &Model, at: Timestamp) -> Vec<Event> {
 
 /// The block for an attack: what the sensor suggests, limited by the evidence. An address is
 /// denylisted permanently only when it reaches the block threshold.
-const fn due(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
+const fn due_block(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
     match (sanction, evidence) {
         (Sanction::Observe | Sanction::Shape, _) => None,
         (Sanction::SoftBlock, _) => Some(DueBlock::SoftBlock),
@@ -451,7 +451,7 @@ fn sanction(
             at,
         );
     }
-    match (model.verdict(address, at), offence.scope, offence.due) {
+    match (model.verdict(address, at), offence.scope, offence.due_block) {
         (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }, _, _) => None,
         (
             Verdict::Blocked { .. },
@@ -535,7 +535,7 @@ fn port_block_detail(
     at: Timestamp,
 ) -> (Sanction, Timestamp) {
     let source = offence.source;
-    match offence.due {
+    match offence.due_block {
         DueBlock::SoftBlock => (
             Sanction::SoftBlock,
             escalation::soft_until(offence.block, source, at),
@@ -646,7 +646,7 @@ fn dynamic_block(
     let Offence {
         source,
         scope,
-        due: _,
+        due_block: _,
         reason,
         block,
         seen: _,

@@ -25,7 +25,7 @@ pub const JITTER_PERMILLE: u64 = 100;
 pub const PORT_BLOCK_SECONDS: [u64; 3] = [300, 900, 3_600];
 /// The maximum extension of a block by an attack during that block. Longer blocks need the next
 /// escalation step.
-pub const LONGEST_SLIDE: Duration = Duration::from_secs(86_400);
+pub const MAX_EXTENSION: Duration = Duration::from_secs(86_400);
 
 /// When a soft block made at `at` ends.
 pub(in crate::decide) fn soft_until(block: BlockId, source: IpAddr, at: Timestamp) -> Timestamp {
@@ -63,7 +63,7 @@ pub(in crate::decide) fn extended_until(
     until: Timestamp,
     at: Timestamp,
 ) -> Option<Timestamp> {
-    let length = length.min(LONGEST_SLIDE);
+    let length = length.min(MAX_EXTENSION);
     (until.since(at) < length / 2).then(|| at.after(length))
 }
 

@@ -29,19 +29,19 @@ pub const MAX_FEED_SECONDS: u64 = 30 * 86_400;
 pub const USUAL_FEED_SECONDS: u64 = 86_400;
 
 /// The number of fetches during the validity of one file, so that a few failures do no harm.
-const FETCHES_A_FILE: u32 = 24;
+const FETCHES_PER_FILE: u32 = 24;
 /// Minimum time between fetches from the operator's own server; shorter only for files that are
 /// valid for less than twice this time.
-const LEAST_BETWEEN: Duration = Duration::from_secs(300);
+const MIN_FETCH_INTERVAL: Duration = Duration::from_secs(300);
 /// The pause after a first failure, for feeds that are fetched more rarely than this.
 const FIRST_RETRY: Duration = Duration::from_secs(3_600);
 /// The longest pause after failures. Pauses double up to this value.
-const LAST_RETRY: Duration = Duration::from_secs(86_400);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(86_400);
 /// Maximum factor by which a feed may grow or shrink between two files. A larger change is probably
 /// a mistake or a takeover.
-const MOST_CHANGE: u32 = 5;
+const MAX_CHANGE_FACTOR: u32 = 5;
 /// A feed with fewer entries may change by any factor.
-const FEW: u32 = 100;
+const SMALL_FEED_ENTRIES: u32 = 100;
 
 /// A feed to which the cluster subscribes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,15 +88,15 @@ impl Feed {
     /// When a file expires. It stays valid for twice the shortest pause between fetches, even if
     /// the subscription says less.
     pub fn until(&self, file: &FeedFile) -> Timestamp {
-        file.at.after(self.lasts.max(self.least_pause() * 2))
+        file.at.after(self.lasts.max(self.min_fetch_interval() * 2))
     }
 
     /// When to fetch the feed next; `None` means never. `tried` is the leader's last attempt since
     /// the feed was requested. `leads_since` is when the leader took over from one that may have
     /// tried as well.
     pub fn due(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
-        let interval = (self.lasts / FETCHES_A_FILE).max(self.least_pause());
-        let retry = interval.min(FIRST_RETRY).max(self.least_pause());
+        let interval = (self.lasts / FETCHES_PER_FILE).max(self.min_fetch_interval());
+        let retry = interval.min(FIRST_RETRY).max(self.min_fetch_interval());
         let regular_time = self
             .file
             .filter(|file| self.asked_at <= file.at)
@@ -135,17 +135,17 @@ impl Feed {
         provider::wait_in(&self.failure.as_ref()?.1.visible())
     }
 
-    fn least_pause(&self) -> Duration {
-        provider::least_pause(&self.url.visible()).unwrap_or(LEAST_BETWEEN.min(self.lasts / 2))
+    fn min_fetch_interval(&self) -> Duration {
+        provider::least_pause(&self.url.visible()).unwrap_or(MIN_FETCH_INTERVAL.min(self.lasts / 2))
     }
 
     /// Why a file with this many entries is suspicious, if it is. After an explicit request any
     /// size is accepted.
-    fn doubt(&self, entries: u32) -> Option<String> {
+    fn why_suspicious(&self, entries: u32) -> Option<String> {
         let before = self.file.filter(|file| self.asked_at <= file.at)?.entries;
         let smaller = before.min(entries);
         let larger = before.max(entries);
-        let is_suspicious = larger > FEW && smaller.saturating_mul(MOST_CHANGE) < larger;
+        let is_suspicious = larger > SMALL_FEED_ENTRIES && smaller.saturating_mul(MAX_CHANGE_FACTOR) < larger;
         is_suspicious.then(|| {
             format!("it had {before} entries and now has {entries}; check the list, and refresh the feed if that is right")
         })
@@ -156,16 +156,16 @@ impl Feed {
 /// daily. The log has that failure, so every leader finds the same times.
 fn next_retry(failed_at: Timestamp, mut pause: Duration, last: Timestamp) -> Timestamp {
     let mut next = failed_at.after(pause);
-    while next <= last && !pause.is_zero() && pause < LAST_RETRY {
-        pause = (pause * 2).min(LAST_RETRY);
+    while next <= last && !pause.is_zero() && pause < MAX_RETRY_DELAY {
+        pause = (pause * 2).min(MAX_RETRY_DELAY);
         next = next.after(pause);
     }
     let missed = if next <= last {
-        last.since(next).as_secs() / LAST_RETRY.as_secs() + 1
+        last.since(next).as_secs() / MAX_RETRY_DELAY.as_secs() + 1
     } else {
         0
     };
-    next.after(Duration::from_secs(missed * LAST_RETRY.as_secs()))
+    next.after(Duration::from_secs(missed * MAX_RETRY_DELAY.as_secs()))
 }
 
 /// The feeds to which the cluster subscribes, by name.
@@ -299,7 +299,7 @@ pub(in crate::decide) fn judge(
         // The feed was removed meanwhile.
         (FeedEvent::Refreshed(_) | FeedEvent::Failed(_), None) => None,
         (FeedEvent::Refreshed(refreshed), Some(existing)) => {
-            match existing.doubt(refreshed.entries) {
+            match existing.why_suspicious(refreshed.entries) {
                 None => Some(FeedEvent::Refreshed(refreshed)),
                 Some(reason) => failure_event(
                     existing,

@@ -222,7 +222,7 @@ impl KnownSources {
                     })
             }
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
-                self.spare(spared, index, at);
+                self.store_spared_phones(spared, index, at);
                 false // Sensors do not read these lists.
             }
             Event::Attack(AttackEvent::Noted(noted))
@@ -283,7 +283,7 @@ impl KnownSources {
 
     /// Replaces the list of one source and system. Older lists are evicted if necessary; none is
     /// ever truncated.
-    fn spare(&mut self, spared: &PhonesSpared, index: LogIndex, at: Timestamp) {
+    fn store_spared_phones(&mut self, spared: &PhonesSpared, index: LogIndex, at: Timestamp) {
         let pair = (spared.source, spared.system);
         let phones = Vec::from_iter(spared.addresses());
         self.forget_spared(pair);

@@ -54,8 +54,8 @@ pub(in crate::decide) fn list(
         |item| {
             let network = canonical_network(item.network);
             let has_entry = match list {
-                AddressList::Allow => model.addresses.allowed.has_place(&network),
-                AddressList::Deny => model.addresses.denied.has_place(&network),
+                AddressList::Allow => model.addresses.allowed.has_entry(&network),
+                AddressList::Deny => model.addresses.denied.has_entry(&network),
             };
             let item = ListItem { network, ..item };
             let event = match list {
@@ -63,7 +63,7 @@ pub(in crate::decide) fn list(
                 AddressList::Deny => deny(model, item, by.clone(), at)?,
             };
             if !has_entry && free_slots == 0 {
-                let network = oldest.next().ok_or_else(|| full(list))?;
+                let network = oldest.next().ok_or_else(|| list_full_error(list))?;
                 evicted.push(
                     AddressDelisted {
                         list,
@@ -242,7 +242,7 @@ fn end(expiry: Expiry, at: Timestamp) -> Result<Option<Timestamp>, Rejection> {
     }
 }
 
-fn full(list: AddressList) -> Rejection {
+fn list_full_error(list: AddressList) -> Rejection {
     match list {
         AddressList::Allow => Rejection::ListFull {
             list: "allowlist",

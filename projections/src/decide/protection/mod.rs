@@ -32,7 +32,7 @@ pub use self::auth_failures::{AUTH_FAILURE_WINDOW, MAX_FAILING_SOURCES};
 pub use self::denylist::MAX_RELEASES;
 pub use self::endpoints::{Endpoint, Endpoints, MAX_ENDPOINT_NAME, MAX_ENDPOINTS};
 pub use self::escalation::{
-    JITTER_PERMILLE, LONGEST_SLIDE, PORT_BLOCK_SECONDS, SOFT_BLOCK_SECONDS,
+    JITTER_PERMILLE, MAX_EXTENSION, PORT_BLOCK_SECONDS, SOFT_BLOCK_SECONDS,
 };
 pub use self::feeds::{
     Feed, FeedFile, Feeds, MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, MIN_FEED_SECONDS,

@@ -240,7 +240,7 @@ fn evaluate_step(step: Step, rules: &AddressRules) -> Result<Verdict, Passed> {
             BlockedPorts {
                 asked: Some(block),
                 others: _,
-            } => Ok(of_block(block)),
+            } => Ok(verdict_of_block(block)),
             BlockedPorts {
                 asked: None,
                 others: 0,
@@ -255,7 +255,7 @@ fn evaluate_step(step: Step, rules: &AddressRules) -> Result<Verdict, Passed> {
             (Some(block), Some(_)) if block.sanction <= Sanction::SoftBlock => {
                 Err(Passed::WeakerThanPermanent)
             }
-            (Some(block), _) => Ok(of_block(block)),
+            (Some(block), _) => Ok(verdict_of_block(block)),
         },
         Step::Permanent => rules
             .permanent
@@ -296,7 +296,7 @@ fn lists(rules: &AddressRules) -> Option<Verdict> {
     }
 }
 
-fn of_block(
+fn verdict_of_block(
     LiveBlock {
         network: _,
         sanction,

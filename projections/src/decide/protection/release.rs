@@ -140,8 +140,8 @@ fn releases(
     cause: &ReleaseCause,
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
-    let blocked_networks: BTreeSet<IpNet> = live_around(model, source, at).collect();
-    let is_listed = model.addresses.lists(source, at) || !blocked_networks.is_empty();
+    let blocked_networks: BTreeSet<IpNet> = blocked_networks_containing(model, source, at).collect();
+    let is_listed = model.addresses.is_listed(source, at) || !blocked_networks.is_empty();
     let released = DenylistEvent::AddressReleased(AddressReleased {
         source,
         cause: cause.clone(),
@@ -161,7 +161,7 @@ fn releases(
 }
 
 /// The temporarily blocked networks that contain an address.
-fn live_around(model: &Model, address: IpAddr, at: Timestamp) -> impl Iterator<Item = IpNet> {
+fn blocked_networks_containing(model: &Model, address: IpAddr, at: Timestamp) -> impl Iterator<Item = IpNet> {
     let covering = model
         .addresses
         .blocks
@@ -202,7 +202,7 @@ fn release_network(
         return Vec::new();
     }
     // An expired denial that is not recorded yet would otherwise be removed instead of the block.
-    let is_recorded = model.addresses.denied.has_place(&network);
+    let is_recorded = model.addresses.denied.has_entry(&network);
     let ended = is_recorded.then(|| delisted(network, ReleaseCause::Expired));
     ended
         .into_iter()

@@ -22,7 +22,7 @@ struct StoredUrl<'a> {
     sealed: Option<&'a Sealed>,
 }
 
-fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = StoredUrl<'a>> {
+fn stored_urls<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = StoredUrl<'a>> {
     let webhook = StoredUrl {
         feed: None,
         url: &settings.webhook,
@@ -38,21 +38,21 @@ fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = St
 
 /// The keys of the sealed URLs that are in use.
 pub fn keys_of_urls(settings: &Settings, feeds: &Feeds) -> BTreeSet<SecretId> {
-    held(settings, feeds)
+    stored_urls(settings, feeds)
         .filter_map(|stored| Some(stored.sealed?.key))
         .collect()
 }
 
 /// A URL that is not sealed yet, as a pair of its feed's name (`None` for the webhook) and the URL.
 pub fn clear_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Text)> {
-    let clear = held(settings, feeds)
+    let clear = stored_urls(settings, feeds)
         .find(|stored| stored.sealed.is_none() && *stored.url != shortened(stored.url))?;
     Some((clear.feed.cloned(), clear.url.clone()))
 }
 
 /// Seals a URL, unless it was replaced since the command was created.
 pub(in crate::decide) fn seal(model: &Model, sealed: UrlSealed) -> Vec<Event> {
-    let is_awaited = held(&model.settings, &model.feeds).any(|stored| {
+    let is_awaited = stored_urls(&model.settings, &model.feeds).any(|stored| {
         stored.feed == sealed.feed.as_ref()
             && stored.sealed.is_none()
             && shortened(stored.url) == sealed.shortened

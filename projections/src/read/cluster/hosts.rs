@@ -171,7 +171,7 @@ impl HostsView {
             }
             HostEvent::ProtectionTested(tested) => {
                 if let Some(row) = self.rows.get_mut(&tested.host) {
-                    row.note_test(since, tested);
+                    row.record_test(since, tested);
                 }
             }
             HostEvent::ModeSet(order) => {
@@ -196,7 +196,7 @@ impl HostsView {
 }
 
 impl HostRow {
-    fn note_test(&mut self, at: Timestamp, tested: &ProtectionTested) {
+    fn record_test(&mut self, at: Timestamp, tested: &ProtectionTested) {
         let ProtectionTested {
             host: _,
             tester,

@@ -45,7 +45,7 @@ impl JoinTokensView {
     }
 
     /// Records that a host has joined with a token.
-    pub(in crate::read) fn used(&mut self, token: JoinTokenId, host: HostId) {
+    pub(in crate::read) fn mark_used(&mut self, token: JoinTokenId, host: HostId) {
         self.tokens.consume(token, host);
     }
 }

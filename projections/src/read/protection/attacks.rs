@@ -19,7 +19,7 @@ use log_format::ids::{HostId, LogIndex, Position};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use self::segment::{MOST_ROWS, RowSum, Segment};
+use self::segment::{MAX_SEGMENT_ROWS, RowSum, Segment};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::read::TextFilter;
 
@@ -58,7 +58,7 @@ const MAX_TEXT_BYTES: u64 = 1 << 30;
 /// only the pointer to each.
 const TAIL_ROWS: usize = 256;
 /// Number of segments of equal length that are joined.
-const JOINED: usize = 16;
+const SEGMENTS_PER_JOIN: usize = 16;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttackRow {
@@ -162,7 +162,7 @@ impl AttackLog {
             ..Self::with_limit(self.limit)
         };
         for (index, segment) in self.segments.iter().enumerate() {
-            let rows = self.gone_of(index)..segment.behind(last);
+            let rows = self.dropped_rows_of(index)..segment.first_row_after(last);
             if rows.is_empty() {
                 break;
             }
@@ -203,7 +203,7 @@ impl AttackLog {
             self.segments
                 .push(Arc::new(Segment::of(self.tail.iter().map(Arc::as_ref))));
             self.tail.clear();
-            self.join_equals();
+            self.join_equal_segments();
         }
     }
 
@@ -252,7 +252,7 @@ impl AttackLog {
             .checked_sub(1)
             .and_then(|index| Some((index, self.segments.get(index)?)));
         let found = candidate_segment.and_then(|(index, segment)| {
-            let dropped_rows = self.gone_of(index);
+            let dropped_rows = self.dropped_rows_of(index);
             let mut rows = segment.rows_of(id.index).filter(|row| dropped_rows <= *row);
             segment.row(rows.find(|row| segment.id(*row) == id)?)
         });
@@ -276,7 +276,7 @@ impl AttackLog {
     }
 
     /// Number of dropped rows of a segment.
-    fn gone_of(&self, segment_index: usize) -> usize {
+    fn dropped_rows_of(&self, segment_index: usize) -> usize {
         if segment_index == 0 { self.gone } else { 0 }
     }
 
@@ -309,11 +309,11 @@ impl AttackLog {
         }
     }
 
-    fn join_equals(&mut self) {
-        while let Some(first) = self.segments.len().checked_sub(JOINED) {
+    fn join_equal_segments(&mut self) {
+        while let Some(first) = self.segments.len().checked_sub(SEGMENTS_PER_JOIN) {
             let last_segments = self.segments.get(first..).unwrap_or_default();
             let rows = last_segments.first().map_or(0, |segment| segment.len());
-            if rows * JOINED > MOST_ROWS
+            if rows * SEGMENTS_PER_JOIN > MAX_SEGMENT_ROWS
                 || last_segments.iter().any(|segment| segment.len() != rows)
             {
                 return;
@@ -339,7 +339,7 @@ impl AttackLog {
     fn sum(&self) -> RowSum {
         let segments = (0..)
             .zip(&self.segments)
-            .map(|(index, segment)| segment.sum_of(self.gone_of(index)..segment.len()).0);
+            .map(|(index, segment)| segment.sum_of(self.dropped_rows_of(index)..segment.len()).0);
         let sum = segments.fold(RowSum::default(), RowSum::plus);
         self.tail
             .iter()
@@ -418,7 +418,7 @@ impl AttackRow {
 /// The total size of User-Agent, account and first line. The first two are also stored in their
 /// displayed form.
 fn text_bytes([agent, account, line]: [&[u8]; 3]) -> u64 {
-    let display_bytes = TextFilter::bytes_shown(agent) + TextFilter::bytes_shown(account);
+    let display_bytes = TextFilter::extra_display_bytes(agent) + TextFilter::extra_display_bytes(account);
     (agent.len() + account.len() + line.len() + display_bytes) as u64
 }
 

@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 use super::denylist::{DenylistRow, Reason};
 use super::explain::LocalFacts;
 use super::sentence::describe_attack;
-use crate::address::{canonical, shown};
+use crate::address::{canonical, format_network};
 use crate::decide::precedence::{names_one_address, verdict};
 use crate::decide::{CustomerLists, KnownSourceState, Systems, Verdict};
 use crate::moment::moment;
@@ -165,7 +165,7 @@ impl Ruling {
             Outcome::Allowed(network) => {
                 format!(
                     "{address} reaches {systems_phrase}: {} is on its allowlist.",
-                    shown(&network)
+                    format_network(&network)
                 )
             }
             Outcome::Unblocked(_) => {
@@ -174,7 +174,7 @@ impl Ruling {
             Outcome::Denied(network) => {
                 format!(
                     "{address} is dropped at {systems_phrase}: {} is on its denylist.",
-                    shown(&network)
+                    format_network(&network)
                 )
             }
             Outcome::CountryDenied(country) => {

@@ -19,7 +19,7 @@ use crate::networks::Listed as _;
 use crate::read::{Found, Page};
 
 /// A time before every end, with which a lookup also returns the entries that have ended.
-const EVER: Timestamp = Timestamp::ZERO;
+const BEFORE_ANY_END: Timestamp = Timestamp::ZERO;
 
 /// The key of a row of the denylist view. It also orders rows that are otherwise equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +38,7 @@ pub(super) struct RowOrder {
     denied: Newest<IpNet>,
     allowed: Newest<IpNet>,
     /// Addresses with blocks within an allowed network.
-    sheltered: BTreeSet<IpAddr>,
+    allowed_blocked_addresses: BTreeSet<IpAddr>,
     /// Denials that an allowance overrides.
     overridden: BTreeSet<IpNet>,
 }
@@ -108,7 +108,7 @@ impl DenylistView {
                 Some(block.until),
             )
         });
-        let denied = self.denied.iter(EVER);
+        let denied = self.denied.iter(BEFORE_ANY_END);
         let denied = denied.map(|(network, denied)| {
             (
                 BlockKey::of_denied(network, denied),
@@ -122,12 +122,12 @@ impl DenylistView {
             .collect();
         let listed = self
             .denied
-            .iter(EVER)
+            .iter(BEFORE_ANY_END)
             .map(|(network, denied)| (denied.detail.since, network));
         let denied = Newest::of(listed, applied);
         let listed = self
             .allowed
-            .iter(EVER)
+            .iter(BEFORE_ANY_END)
             .map(|(network, allowed)| (allowed.since, network));
         let allowed = Newest::of(listed, applied);
         self.order = RowOrder {
@@ -138,16 +138,16 @@ impl DenylistView {
                 .collect(),
             denied,
             allowed,
-            sheltered: BTreeSet::new(),
+            allowed_blocked_addresses: BTreeSet::new(),
             overridden: BTreeSet::new(),
         };
         let networks: Vec<IpNet> = self
             .allowed
-            .iter(EVER)
+            .iter(BEFORE_ANY_END)
             .map(|(network, _)| network)
             .collect();
         for network in &networks {
-            self.review(network);
+            self.recompute_overrides(network);
         }
     }
 
@@ -197,7 +197,7 @@ impl DenylistView {
                 BlockKey::of_block(address, block),
             );
         }
-        self.order.sheltered.remove(&address);
+        self.order.allowed_blocked_addresses.remove(&address);
     }
 
     fn order_blocks(&mut self, address: IpAddr) {
@@ -211,7 +211,7 @@ impl DenylistView {
             );
         }
         let is_sheltered = !self.blocks.blocks(address).is_empty() && self.is_allowed(address);
-        set(&mut self.order.sheltered, address, is_sheltered);
+        set(&mut self.order.allowed_blocked_addresses, address, is_sheltered);
     }
 
     pub(super) fn put_denied(&mut self, network: IpNet, denied: Denied) {
@@ -226,7 +226,7 @@ impl DenylistView {
             log_index,
         );
         self.order.denied.add(since, network, log_index);
-        let is_overridden = !self.is_in_force(network, denied.by, EVER);
+        let is_overridden = !self.is_in_force(network, denied.by, BEFORE_ANY_END);
         set(&mut self.order.overridden, network, is_overridden);
         self.denied.insert(network, denied);
     }
@@ -250,7 +250,7 @@ impl DenylistView {
             .allowed
             .add(allowed.since, network, allowed.log_index);
         self.allowed.insert(network, allowed);
-        self.review(&network);
+        self.recompute_overrides(&network);
     }
 
     pub(super) fn remove_allowed(&mut self, network: &IpNet) {
@@ -258,25 +258,25 @@ impl DenylistView {
             return;
         };
         self.order.allowed.remove(allowed.since, *network);
-        self.review(network);
+        self.recompute_overrides(network);
     }
 
     /// Recomputes which blocks and denials are overridden after an allowance has changed.
-    fn review(&mut self, network: &IpNet) {
+    fn recompute_overrides(&mut self, network: &IpNet) {
         let addresses: Vec<IpAddr> = self.blocks.addresses_within(network).collect();
         for address in addresses {
             let is_sheltered = self.is_allowed(address);
-            set(&mut self.order.sheltered, address, is_sheltered);
+            set(&mut self.order.allowed_blocked_addresses, address, is_sheltered);
         }
-        let denied = self.denied.within(network, EVER);
-        let denied = denied.map(|(denied, row)| (denied, !self.is_in_force(denied, row.by, EVER)));
+        let denied = self.denied.within(network, BEFORE_ANY_END);
+        let denied = denied.map(|(denied, row)| (denied, !self.is_in_force(denied, row.by, BEFORE_ANY_END)));
         for (denied, is_overridden) in denied.collect::<Vec<_>>() {
             set(&mut self.order.overridden, denied, is_overridden);
         }
     }
 
     fn is_allowed(&self, address: IpAddr) -> bool {
-        self.allowed.covering(address, EVER).next().is_some()
+        self.allowed.covering(address, BEFORE_ANY_END).next().is_some()
     }
 
     /// A row by its key, even if it has ended.
@@ -293,7 +293,7 @@ impl DenylistView {
         let network = key.network();
         let denied = self
             .denied
-            .get(&network, EVER)
+            .get(&network, BEFORE_ANY_END)
             .filter(|denied| denied.block == id)?;
         Some(denied_row(network, denied))
     }
@@ -312,7 +312,7 @@ impl DenylistView {
             .iter()
             .take_while(|(until, _)| *until <= now)
             .map(|(_, key)| *key);
-        let sheltered = order.sheltered.iter().flat_map(|address| {
+        let sheltered = order.allowed_blocked_addresses.iter().flat_map(|address| {
             let blocks = self.blocks.blocks(*address).iter();
             let allowed = blocks.filter(|block| !self.drops(*address, block, now));
             allowed.map(|block| BlockKey::of_block(*address, block))
@@ -337,10 +337,10 @@ impl DenylistView {
         as_of: LogIndex,
         now: Timestamp,
     ) -> Option<Found<IpNet>> {
-        let since = |network: IpNet| Some((self.denied.get(&network, EVER)?.detail.since, network));
+        let since = |network: IpNet| Some((self.denied.get(&network, BEFORE_ANY_END)?.detail.since, network));
         let is_later = |network: &IpNet| {
             self.denied
-                .get(network, EVER)
+                .get(network, BEFORE_ANY_END)
                 .is_some_and(|row| as_of < row.detail.log_index)
         };
         let later = self
@@ -360,10 +360,10 @@ impl DenylistView {
         as_of: LogIndex,
         now: Timestamp,
     ) -> Option<Found<IpNet>> {
-        let since = |network: IpNet| Some((self.allowed.get(&network, EVER)?.since, network));
+        let since = |network: IpNet| Some((self.allowed.get(&network, BEFORE_ANY_END)?.since, network));
         let is_later = |network: &IpNet| {
             self.allowed
-                .get(network, EVER)
+                .get(network, BEFORE_ANY_END)
                 .is_some_and(|row| as_of < row.log_index)
         };
         let later = self
@@ -379,7 +379,7 @@ impl DenylistView {
     /// The number of blocked addresses at `now`.
     pub fn counts(&self, now: Timestamp) -> DenylistCounts {
         let (mut soft_blocked, mut blocked) = self.blocks.live_counts(now);
-        for address in &self.order.sheltered {
+        for address in &self.order.allowed_blocked_addresses {
             let blocks = self.blocks.blocks(*address);
             let is_live = blocks.iter().any(|block| block.is_live(now));
             if is_live && !blocks.iter().any(|block| self.drops(*address, block, now)) {

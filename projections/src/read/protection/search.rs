@@ -74,7 +74,7 @@ pub fn page_of<K: Copy>(sorted: &[K], page: Page) -> Found<K> {
 pub struct BlockSearch {
     /// The rows found so far.
     pub hits: Hits<BlockKey>,
-    place: Cursor,
+    cursor: Cursor,
 }
 
 /// The row after which a search continues.
@@ -89,7 +89,7 @@ impl Default for BlockSearch {
     fn default() -> Self {
         Self {
             hits: Hits(Vec::new()),
-            place: Cursor::Blocks(None),
+            cursor: Cursor::Blocks(None),
         }
     }
 }
@@ -126,8 +126,8 @@ impl DenylistView {
             }
         };
         let mut count = 0;
-        let mut last = search.place;
-        match search.place {
+        let mut last = search.cursor;
+        match search.cursor {
             Cursor::Blocks(after) => {
                 for (address, blocks) in self.blocks.after(after).take(CHUNK_ROWS) {
                     let in_force = blocks
@@ -151,12 +151,12 @@ impl DenylistView {
             }
             Cursor::End => {}
         }
-        search.place = match last {
+        search.cursor = match last {
             last if count == CHUNK_ROWS => last,
             Cursor::Blocks(_) => Cursor::Denied(None),
             Cursor::Denied(_) | Cursor::End => Cursor::End,
         };
-        !matches!(search.place, Cursor::End)
+        !matches!(search.cursor, Cursor::End)
     }
 
     /// Searches the next chunk of one of the lists.

@@ -26,7 +26,7 @@ impl Explanation<'_> {
             Verdict::NeverBlocked(why) => self.protected(why),
             Verdict::Allowed { .. } => self.allowed(),
             Verdict::Denied { .. } | Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } => {
-                match self.nothing_dropped() {
+                match self.why_nothing_is_dropped() {
                     Some(why) => format!("{why} {}", self.dropped("would be")),
                     None => self.dropped("is"),
                 }
@@ -116,7 +116,7 @@ impl Explanation<'_> {
 
     /// Why nothing is blocked at all, if that is the case: an order at this host or about it, or
     /// the cluster's settings.
-    fn nothing_dropped(&self) -> Option<String> {
+    fn why_nothing_is_dropped(&self) -> Option<String> {
         if let Some(PanicOpened { since, by, note }) = &self.here.opened {
             let since = since
                 .map(|since| format!(" since {}", moment(since)))
@@ -124,13 +124,13 @@ impl Explanation<'_> {
             return Some(format!(
                 "This host drops nothing{since}: {} opened it{} (`palisade panic-open --end` ends that).",
                 quoted(by),
-                words(note)
+                note_in_parentheses(note)
             ));
         }
         if let Some(Exclusion { since, by, note }) = &self.here.exclusion {
             let since = moment(*since);
             let by = who(by);
-            let why = words(note);
+            let why = note_in_parentheses(note);
             return Some(format!(
                 "This host drops nothing since {since}: {by} excluded it from protection{why}."
             ));
@@ -182,7 +182,7 @@ impl Explanation<'_> {
             "{} is allowed{until} because {} allowed {network}{}; attacks from it are only recorded.",
             self.address,
             who(&row.by),
-            words(&row.note)
+            note_in_parentheses(&row.note)
         )
     }
 
@@ -292,7 +292,7 @@ impl Explanation<'_> {
                 } else {
                     "blocked"
                 };
-                return format!("{} {verb} it{}", who(row.by), words(note));
+                return format!("{} {verb} it{}", who(row.by), note_in_parentheses(note));
             }
             Reason::Attack(reason) => reason,
         };
@@ -351,7 +351,7 @@ impl Explanation<'_> {
             ),
         };
         let (preamble, verb) = self
-            .nothing_dropped()
+            .why_nothing_is_dropped()
             .map_or((String::new(), "is"), |why| (why + " ", "would be"));
         let subject = self.subject();
         Some(match self.port {
@@ -492,7 +492,7 @@ pub(in crate::read) fn who(actor: &Actor) -> String {
 }
 
 /// A note in parentheses, if there is one.
-pub(in crate::read) fn words(note: &Text) -> String {
+pub(in crate::read) fn note_in_parentheses(note: &Text) -> String {
     if note.is_empty() {
         String::new()
     } else {

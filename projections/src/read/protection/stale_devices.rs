@@ -14,7 +14,7 @@ use crate::read::ReadModels;
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// How long a mail waits for further devices, since those of one office are noted together.
-const GATHERED_FOR: Duration = Duration::from_secs(60);
+const MAIL_DELAY: Duration = Duration::from_secs(60);
 
 /// An account that keeps failing at a telephone system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl ReadModels {
     pub fn stale_devices_due(&self, now: Timestamp) -> Vec<Topic> {
         let since =
             |customer: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(customer));
-        let devices = self.first_devices_of_day(start_of_day(now), now.before(GATHERED_FOR));
+        let devices = self.first_devices_of_day(start_of_day(now), now.before(MAIL_DELAY));
         let waiting = BTreeSet::from_iter(
             devices
                 .filter(|device| since(device.customer) <= device.at)

@@ -12,7 +12,7 @@ use super::attacks::{AttackFilter, AttackLog, Dimension, Shared};
 use super::denylist::{DenylistCounts, DenylistRow, DenylistView};
 use crate::digest::{Canonical, CanonicalHasher};
 
-pub const PULSE_MINUTES: usize = 60;
+pub const RECENT_MINUTES: usize = 60;
 /// Number of latest blocks that are kept: more than a page shows, since some may have ended.
 pub const MAX_LATEST_BLOCKS: usize = 64;
 
@@ -43,7 +43,7 @@ pub struct Summary<'a> {
     /// Currently blocked addresses.
     pub blocked: DenylistCounts,
     /// Attacks of each of the last 60 minutes, oldest first; the last is the current minute.
-    pub per_minute: [u64; PULSE_MINUTES],
+    pub per_minute: [u64; RECENT_MINUTES],
     /// The counts by kind of attack, each kind once.
     pub kinds: Vec<KindCount>,
     /// Blocks and denials in force, newest first.
@@ -100,7 +100,7 @@ impl SummaryView {
     }
 
     /// Records a block among the latest. An extended block is recorded only once, at its beginning.
-    pub(in crate::read) fn note_block(&mut self, address: IpAddr, block: BlockId) {
+    pub(in crate::read) fn record_block(&mut self, address: IpAddr, block: BlockId) {
         if self.latest.contains(&(address, block)) {
             return;
         }
@@ -157,8 +157,8 @@ impl SummaryView {
         }
     }
 
-    fn attacks_per_minute(&self, now: Timestamp) -> [u64; PULSE_MINUTES] {
-        let mut attacks_per_minute = [0; PULSE_MINUTES];
+    fn attacks_per_minute(&self, now: Timestamp) -> [u64; RECENT_MINUTES] {
+        let mut attacks_per_minute = [0; RECENT_MINUTES];
         for (minute, slot) in (0..=minute_of(now))
             .rev()
             .zip(attacks_per_minute.iter_mut().rev())
@@ -215,8 +215,8 @@ mod tests {
                 start.after(Duration::from_secs(60 * minute)),
             );
             let address = IpAddr::from(u32::try_from(minute).unwrap().to_be_bytes());
-            view.note_block(address, BlockId::default());
-            view.note_block(address, BlockId::default());
+            view.record_block(address, BlockId::default());
+            view.record_block(address, BlockId::default());
         }
         assert!(
             view.latest

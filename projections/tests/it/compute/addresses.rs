@@ -78,14 +78,14 @@ impl Cluster {
     }
 }
 
-const BOTH: &str = "eth0 10.1.0.2 2001:db8::2, eth1 10.2.0.2";
+const TWO_NICS_TEXT: &str = "eth0 10.1.0.2 2001:db8::2, eth1 10.2.0.2";
 
 #[test]
 fn a_server_keeps_two_nics_through_clone_move_takeover_and_restore() {
     let mut cluster = Cluster::with_two_nics();
     cluster.grant(limit(cluster.pbx, 150));
     let before = cluster.server("pbx").profile.clone();
-    assert_eq!(cluster.nics("pbx"), BOTH);
+    assert_eq!(cluster.nics("pbx"), TWO_NICS_TEXT);
     cluster.replicate();
     cluster.complete(cluster.takeover(false));
     assert_eq!(

@@ -31,7 +31,7 @@ fn rows() -> impl Iterator<Item = Row> {
     .copied()
 }
 
-fn play(row: Row) {
+fn check_cause_and_cure(row: Row) {
     let (kind, cause, cure) = row;
     let mut fixture = Fixture::new();
     cause(&mut fixture);
@@ -60,13 +60,13 @@ fn play(row: Row) {
     assert!(headline(&alert, &servers).starts_with(&trouble));
     assert_ne!(alert.remedy, "");
 
-    fixture.look_after(1);
+    fixture.poll_after(1);
     assert!(
         fixture.listed(kind).is_some(),
         "it has ended without its cure"
     );
     cure(&mut fixture);
-    fixture.look();
+    fixture.poll();
     assert_eq!(
         (fixture.recorded(kind), fixture.listed(kind)),
         (None, None),
@@ -85,16 +85,16 @@ fn play(row: Row) {
 
 /// Checks that the log gets an alert when its delay has passed, and not a second sooner.
 fn await_record(fixture: &mut Fixture, kind: AlertKind) -> Alert {
-    fixture.look();
+    fixture.poll();
     if let Some(seconds) = kind
         .patience()
         .unwrap_or(SET_UP_PATIENCE)
         .as_secs()
         .checked_sub(1)
     {
-        fixture.look_after(seconds);
+        fixture.poll_after(seconds);
         assert_eq!(fixture.recorded(kind), None, "it is recorded too soon");
-        fixture.look_after(1);
+        fixture.poll_after(1);
     }
     fixture.recorded(kind).expect("it is not recorded")
 }
@@ -109,7 +109,7 @@ fn every_kind_has_a_row() {
 
 #[test]
 fn every_kind_is_raised_by_its_cause_and_ended_by_its_cure() {
-    let failed = rows().filter(|row| std::panic::catch_unwind(|| play(*row)).is_err());
+    let failed = rows().filter(|row| std::panic::catch_unwind(|| check_cause_and_cure(*row)).is_err());
     assert_eq!(
         Vec::from_iter(failed.map(|(kind, ..)| kind.name())),
         [""; 0],

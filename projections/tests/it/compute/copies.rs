@@ -74,14 +74,14 @@ impl Cluster {
             .iter()
             .any(|event| event.kind() == Kind::LinkJudged);
         assert!(
-            self.new_letters().is_empty(),
+            self.new_mails().is_empty(),
             "the troubles of copies are alerts, which have their own mails"
         );
         is_judged.then(|| self.state().plan("geo").unwrap().is_slow)
     }
 
     /// The mails that the last entry has queued.
-    pub(super) fn new_letters(&self) -> Vec<String> {
+    pub(super) fn new_mails(&self) -> Vec<String> {
         let (index, entry) = self.world.log.last().unwrap();
         let views = &self.world.views;
         assert_eq!(views.mail.outbox.queue(Channel::Webhook).waiting().len(), 0);

@@ -8,7 +8,7 @@ const NAME: &str = "phones.example.com";
 const DIRECTORY: &str = "https://ca.example.com";
 const DAY: u64 = 86_400;
 
-fn tell(cluster: &mut Cluster, command: CertificateCommand) {
+fn submit_certificate_command(cluster: &mut Cluster, command: CertificateCommand) {
     cluster.grant(ComputeCommand::Certificate(command));
 }
 
@@ -43,7 +43,7 @@ fn certified(engine: EngineKind) -> (Cluster, ServerId) {
             ..new("phones")
         },
     });
-    tell(
+    submit_certificate_command(
         cluster.certify(),
         CertificateCommand::Add {
             name: NAME.to_owned(),
@@ -67,7 +67,7 @@ fn issue(cluster: &mut Cluster, serial: &str) {
         expires_at,
         pem: sealed(),
     };
-    tell(cluster, CertificateCommand::Issued(issued.clone()));
+    submit_certificate_command(cluster, CertificateCommand::Issued(issued.clone()));
     assert_eq!(
         cluster.state().certificate_to_note(cluster.world.now),
         Some((subject.clone(), &issued))
@@ -86,7 +86,7 @@ fn issue(cluster: &mut Cluster, serial: &str) {
         expires_at,
         certificate: Vec::new(),
     };
-    tell(cluster, CertificateCommand::Noted(noted));
+    submit_certificate_command(cluster, CertificateCommand::Noted(noted));
     assert_eq!(cluster.state().certificate_to_note(cluster.world.now), None);
 }
 
@@ -98,7 +98,7 @@ fn install(cluster: &mut Cluster, serial: &str, problem: Option<&str>) {
         is_in_use: problem.is_none(),
         problem: problem.map(str::to_owned),
     };
-    tell(cluster, CertificateCommand::Installed(installed));
+    submit_certificate_command(cluster, CertificateCommand::Installed(installed));
 }
 
 fn to_revoke(cluster: &Cluster) -> Vec<&str> {
@@ -114,7 +114,7 @@ fn days_to_order(cluster: &Cluster) -> u64 {
     (next.since(cluster.world.now).as_secs() + DAY / 2) / DAY
 }
 
-fn give(cluster: &mut Cluster, server: ServerId, customer: &str) {
+fn transfer_to_customer(cluster: &mut Cluster, server: ServerId, customer: &str) {
     cluster.grant(ComputeCommand::Customer {
         name: customer.to_owned(),
         command: CustomerCommand::TakeServer(server),
@@ -127,7 +127,7 @@ fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use
     issue(&mut cluster, "second");
     install(&mut cluster, "second", None);
     assert!(to_revoke(&cluster).is_empty(), "a renewal revokes nothing");
-    give(&mut cluster, server, "alpha");
+    transfer_to_customer(&mut cluster, server, "alpha");
     assert_eq!(days_to_order(&cluster), 0);
     assert_eq!(
         to_revoke(&cluster),
@@ -151,16 +151,16 @@ fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use
         serial: "first".to_owned(),
         problem: None,
     };
-    tell(&mut cluster, CertificateCommand::Revoked(revoked));
+    submit_certificate_command(&mut cluster, CertificateCommand::Revoked(revoked));
     assert_eq!(to_revoke(&cluster), ["second"]);
 }
 
 #[test]
 fn a_name_that_the_new_owner_does_not_get_is_revoked_at_once_also_if_it_was_removed_before() {
     let (mut cluster, server) = certified(EngineKind::Lxc);
-    tell(&mut cluster, CertificateCommand::Remove(NAME.to_owned()));
+    submit_certificate_command(&mut cluster, CertificateCommand::Remove(NAME.to_owned()));
     assert!(to_revoke(&cluster).is_empty());
-    give(&mut cluster, server, "bravo");
+    transfer_to_customer(&mut cluster, server, "bravo");
     assert_eq!(to_revoke(&cluster), ["first"]);
 }
 

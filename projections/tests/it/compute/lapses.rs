@@ -41,7 +41,7 @@ impl Cluster {
     }
 }
 
-fn heard() -> Lapses {
+fn lapses_after_contact() -> Lapses {
     let mut lapses = Lapses::default();
     lapses.heard(ONE, HEARD);
     lapses
@@ -51,27 +51,27 @@ fn heard() -> Lapses {
 fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further() {
     let mut cluster = Cluster::protected(Automatic);
     assert_eq!(
-        cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT),
+        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD + WAIT),
         [],
         "the log has the host as active"
     );
     cluster.lose(ONE);
     cluster.expect_at(
-        &heard(),
+        &lapses_after_contact(),
         Duration::ZERO,
         HEARD + WAIT,
         Report::FailOver(cluster.pbx),
     );
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert_eq!(
-        cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT),
+        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD + WAIT),
         [],
         "the target is being checked"
     );
     assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);
     cluster.work_until(Some(Step::Stop));
     cluster.expect_at(
-        &heard(),
+        &lapses_after_contact(),
         Duration::ZERO,
         HEARD + WAIT,
         Report::Lapsed(cluster.task().id),
@@ -81,7 +81,7 @@ fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further(
 #[test]
 fn a_message_of_the_source_or_an_election_starts_the_wait_again() {
     let mut cluster = Cluster::protected(Manual);
-    let mut lapses = heard();
+    let mut lapses = lapses_after_contact();
     let later = HEARD * 2;
     cluster.lose(ONE);
     cluster.take_over(false);
@@ -113,7 +113,7 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
     cluster.grant(set_option(zulu, ServerOption::Priority(5)));
     cluster.run("geo");
     cluster.lose(ONE);
-    let reports = cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT);
+    let reports = cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD + WAIT);
     assert_eq!(
         reports,
         [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver)
@@ -145,7 +145,7 @@ fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
     cluster.lose(ONE);
     let wait = Duration::from_secs(20 + 60 + 10);
     cluster.expect_at(
-        &heard(),
+        &lapses_after_contact(),
         Duration::ZERO,
         HEARD + wait,
         Report::FailOver(cluster.pbx),
@@ -155,7 +155,7 @@ fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
 #[test]
 fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
     let mut cluster = Cluster::protected(Automatic);
-    let mut lapses = heard();
+    let mut lapses = lapses_after_contact();
     lapses.follow(cluster.state(), Duration::ZERO);
     cluster.promise(ONE, Some(LeaseAbsence::Stopped(1_000)));
     cluster.lose(ONE);
@@ -189,7 +189,7 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
     cluster.promise(ONE, Some(LeaseAbsence::ShutDown));
     cluster.lose(ONE);
     cluster.expect_at(
-        &heard(),
+        &lapses_after_contact(),
         Duration::ZERO,
         HEARD,
         Report::FailOver(cluster.pbx),
@@ -213,7 +213,7 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
     );
     cluster.lose(ONE);
     cluster.expect_at(
-        &heard(),
+        &lapses_after_contact(),
         Duration::ZERO,
         HEARD + WAIT,
         Report::FailOver(cluster.pbx),
@@ -231,16 +231,16 @@ fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
         },
     );
     cluster.world.pass(22);
-    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), []);
+    assert_eq!(cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD), []);
     cluster.world.pass(1);
     assert_eq!(
-        cluster.lapsed(&heard(), Duration::ZERO, HEARD),
+        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD),
         [Report::FailOver(cluster.pbx)]
     );
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
     assert_eq!(cluster.answer(trouble(ProblemCode::EnginesUnreachable)), []);
-    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), []);
+    assert_eq!(cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD), []);
     assert_eq!(cluster.planned(TWO, &[])[0].after, WAIT);
 }
 
@@ -250,7 +250,7 @@ fn the_takeover_of_a_server_without_a_lease_never_lapses() {
     cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
     cluster.take_over(false);
     cluster.lose(ONE);
-    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD * 99), []);
+    assert_eq!(cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD * 99), []);
     assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);
     assert_eq!(cluster.actions(TWO), []);
 }

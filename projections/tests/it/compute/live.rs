@@ -6,7 +6,7 @@ use projections::readiness::GapKind;
 use super::*;
 
 /// A cluster whose hosts also have a pool of qcow2, and its running machine `vm` on the first.
-fn with_machine() -> (Cluster, ServerId) {
+fn cluster_with_vm() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     for host in [ONE, TWO, THREE] {
         report_kvm(&mut cluster, host, capabilities().virtualization);
@@ -54,13 +54,13 @@ fn machine(name: &str, path: &str) -> NewServer {
 }
 
 fn migrating() -> (Cluster, ServerId) {
-    let (mut cluster, server) = with_machine();
+    let (mut cluster, server) = cluster_with_vm();
     cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
     cluster.work_until(Some(Step::Migrate));
     (cluster, server)
 }
 
-fn misfit() -> Result<Output, Problem> {
+fn cpu_mismatch() -> Result<Output, Problem> {
     Err(Problem::new(
         ProblemCode::Invalid,
         "its processor lacks avx2",
@@ -69,7 +69,7 @@ fn misfit() -> Result<Output, Problem> {
 
 #[test]
 fn an_iso_needs_a_machine_and_a_disk() {
-    let (mut cluster, _) = with_machine();
+    let (mut cluster, _) = cluster_with_vm();
     let new = machine("new", "/srv/pbx.ISO");
     let disk = vec![ServerOption::Disk(1 << 30)];
     cluster.refuse(create(new.clone()), "invalid_value", "--disk 20G");
@@ -95,7 +95,7 @@ fn an_iso_needs_a_machine_and_a_disk() {
 
 #[test]
 fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() {
-    let (mut cluster, server) = with_machine();
+    let (mut cluster, server) = cluster_with_vm();
     let [v2, v3] =
         [CpuModel::V2, CpuModel::V3].map(|model| set_option(server, ServerOption::CpuModel(model)));
     report_kvm(&mut cluster, ONE, Virtualization::ActiveUpTo(CpuModel::V2));
@@ -119,7 +119,7 @@ fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() 
 
 #[test]
 fn what_cannot_move_live_is_refused_with_the_way_that_works() {
-    let (mut cluster, server) = with_machine();
+    let (mut cluster, server) = cluster_with_vm();
     cluster.refuse(
         ComputeCommand::MoveLive {
             server: cluster.pbx,
@@ -130,7 +130,7 @@ fn what_cannot_move_live_is_refused_with_the_way_that_works() {
     );
     cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
     cluster.work_until(Some(Step::CheckHardware));
-    cluster.answer(misfit());
+    cluster.answer(cpu_mismatch());
     let Some((_, TaskOutcome::Failed(problem))) = cluster.task().end else {
         panic!("it goes on")
     };
@@ -142,7 +142,7 @@ fn what_cannot_move_live_is_refused_with_the_way_that_works() {
 
 #[test]
 fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
-    let (mut cluster, server) = with_machine();
+    let (mut cluster, server) = cluster_with_vm();
     cluster.grant(ComputeCommand::Drain {
         host: ONE,
         idle_seconds: 600,
@@ -154,7 +154,7 @@ fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
         .unwrap()
         .id;
     cluster.work_on(task, Some(Step::CheckHardware));
-    cluster.answer_for(task, misfit());
+    cluster.answer_for(task, cpu_mismatch());
     cluster.work_on(task, Some(Step::AwaitIdle));
     assert!(cluster.state().task(task).unwrap().awaits_idle());
     cluster.work_on(task, None);
@@ -163,7 +163,7 @@ fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
 
 #[test]
 fn a_move_that_spares_calls_is_live_for_a_machine_and_waits_if_the_target_does_not_fit() {
-    let (mut cluster, server) = with_machine();
+    let (mut cluster, server) = cluster_with_vm();
     cluster.grant(ComputeCommand::WhenIdle {
         server,
         work: IdleWork::Move(Some(TWO)),
@@ -171,7 +171,7 @@ fn a_move_that_spares_calls_is_live_for_a_machine_and_waits_if_the_target_does_n
     });
     assert!(cluster.task().is_live());
     cluster.work_until(Some(Step::CheckHardware));
-    cluster.answer(misfit());
+    cluster.answer(cpu_mismatch());
     cluster.work_until(Some(Step::AwaitIdle));
     assert!(cluster.task().awaits_idle());
 }
@@ -200,7 +200,7 @@ fn a_cancelled_move_ends_as_its_target_says() {
 #[test]
 fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_source() {
     let arrived = || {
-        let (mut cluster, server) = with_machine();
+        let (mut cluster, server) = cluster_with_vm();
         cluster.report(ONE, Report::SipAnswered { server, port: 5060 });
         cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
         cluster.work_until(Some(Step::CheckService));

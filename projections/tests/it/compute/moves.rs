@@ -14,7 +14,7 @@ impl Cluster {
     }
 
     /// The volumes that hosts have to remove or to keep as a snapshot.
-    fn volumes_left(&self) -> Vec<(HostId, bool)> {
+    fn leftover_volumes(&self) -> Vec<(HostId, bool)> {
         let leftover = self
             .state()
             .leftovers()
@@ -91,7 +91,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     let mut cluster = Cluster::new();
     cluster.move_until(Step::Start);
     assert_eq!(
-        (cluster.server("pbx").place.host, cluster.volumes_left()),
+        (cluster.server("pbx").place.host, cluster.leftover_volumes()),
         (TWO, vec![])
     );
     cluster.refuse(
@@ -116,7 +116,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
         "pbx does not start on host2, so it goes on at host1: it broke"
     );
     assert_eq!(
-        (cluster.server("pbx").place.host, cluster.volumes_left()),
+        (cluster.server("pbx").place.host, cluster.leftover_volumes()),
         (ONE, vec![(TWO, true)])
     );
     let sent_points =
@@ -164,7 +164,7 @@ fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
             Action::AwaitArrival(cluster.task().id)
         );
         assert_eq!(
-            (cluster.server("pbx").place.host, cluster.volumes_left()),
+            (cluster.server("pbx").place.host, cluster.leftover_volumes()),
             (TWO, vec![])
         );
         cluster.answer(trouble(ProblemCode::EngineFailed));
@@ -187,7 +187,7 @@ fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
             "pbx is not reached on host2, so it goes on at host1: it broke"
         );
         assert_eq!(
-            (cluster.server("pbx").place.host, cluster.volumes_left()),
+            (cluster.server("pbx").place.host, cluster.leftover_volumes()),
             (ONE, vec![(TWO, true)])
         );
         assert!(matches!(
@@ -241,7 +241,7 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
         server: cluster.pbx,
         to: Some(TWO),
     });
-    assert_eq!(cluster.volumes_left(), [(ONE, false)]);
+    assert_eq!(cluster.leftover_volumes(), [(ONE, false)]);
 
     let was_running = Output::Stopped(Stop {
         is_graceful: true,
@@ -268,7 +268,7 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
         cluster.move_until(Step::Start);
         make_start_uncertain(&mut cluster);
         assert_eq!(
-            (cluster.server("pbx").place.host, cluster.volumes_left()),
+            (cluster.server("pbx").place.host, cluster.leftover_volumes()),
             (TWO, vec![(ONE, true)])
         );
     }

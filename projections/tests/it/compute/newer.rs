@@ -19,7 +19,7 @@ impl Cluster {
         })
     }
 
-    fn left_behind(&self) -> Vec<RecoveryPointId> {
+    fn unseen_points(&self) -> Vec<RecoveryPointId> {
         self.state()
             .points()
             .filter(|point| self.state().is_unseen(point))
@@ -59,7 +59,7 @@ fn a_takeover_from_a_host_that_answers_brings_the_last_changes() {
     assert_eq!(cluster.origin_of_volume(), Some(last));
     cluster.work_until(None);
     cluster.clean(ONE);
-    assert_eq!(cluster.left_behind(), []);
+    assert_eq!(cluster.unseen_points(), []);
     assert!(
         cluster
             .state()
@@ -86,7 +86,7 @@ fn a_takeover_goes_on_from_its_point_if_the_source_is_lost_while_it_sends() {
     assert_eq!(cluster.origin_of_volume(), Some(newest));
     cluster.work_until(None);
     cluster.revive(ONE);
-    assert_eq!(cluster.left_behind().len(), 1);
+    assert_eq!(cluster.unseen_points().len(), 1);
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn the_copies_of_an_old_disk_do_not_displace_the_newer_point() {
     for _ in 0..3 {
         cluster.run("geo");
     }
-    assert_eq!(cluster.left_behind(), [newest]);
+    assert_eq!(cluster.unseen_points(), [newest]);
     assert_eq!(cluster.state().replicas(cluster.server("pbx")).count(), 2);
 }
 
@@ -118,7 +118,7 @@ fn the_copies_of_an_old_disk_do_not_displace_the_newer_point() {
 fn the_loss_of_an_older_base_alone_is_no_old_disk() {
     let (mut cluster, [older, _]) = Cluster::copied_twice();
     cluster.lose_bases(&[older]);
-    assert_eq!(cluster.left_behind(), []);
+    assert_eq!(cluster.unseen_points(), []);
 }
 
 #[test]
@@ -129,5 +129,5 @@ fn a_takeover_prefers_its_point_to_an_old_disk() {
     cluster.lose_bases(&[newest]);
     assert_eq!(cluster.origin_of_volume(), Some(newest));
     cluster.work_until(None);
-    assert_eq!(cluster.left_behind(), []);
+    assert_eq!(cluster.unseen_points(), []);
 }

@@ -31,7 +31,7 @@ impl Cluster {
     }
 
     /// Whether each backup has passed its restore test, oldest first.
-    fn marks(&self) -> Vec<bool> {
+    fn restore_test_results(&self) -> Vec<bool> {
         let checks = self
             .state()
             .points()
@@ -110,7 +110,7 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
     cluster.back_up(true, Ok(Output::TestBooted(true)));
     assert_eq!(
-        (cluster.marks(), cluster.exposure("pbx")),
+        (cluster.restore_test_results(), cluster.exposure("pbx")),
         (vec![true, true, false, false, true], None)
     );
     cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[4]));
@@ -131,7 +131,7 @@ fn a_copy_must_answer_strangers_only_if_its_server_did() {
     );
     cluster.back_up_after(Output::TestBooted(true), Ok(Output::TestBooted(true)));
     cluster.back_up_after(Output::Reached, Ok(Output::TestBooted(false)));
-    assert_eq!(cluster.marks(), [true, false, true, false]);
+    assert_eq!(cluster.restore_test_results(), [true, false, true, false]);
 }
 
 #[test]
@@ -140,13 +140,13 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
     cluster.back_up(false, Ok(Output::TestBooted(false)));
     cluster.back_up(false, trouble(ProblemCode::EngineFailed));
     cluster.back_up(false, trouble(ProblemCode::EngineFailed));
-    assert_eq!(cluster.marks(), [true, false]);
+    assert_eq!(cluster.restore_test_results(), [true, false]);
     cluster.back_up(false, Ok(Output::TestBooted(false)));
-    assert_eq!(cluster.marks(), [true]);
+    assert_eq!(cluster.restore_test_results(), [true]);
     cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[0]));
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert_eq!(
-        cluster.marks(),
+        cluster.restore_test_results(),
         [true],
         "a check without room says nothing about the backup"
     );
@@ -162,7 +162,7 @@ fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
         cluster.back_up(false, trouble(ProblemCode::EngineFailed));
     }
     assert_eq!(
-        (cluster.points(THREE)[0], cluster.marks()),
+        (cluster.points(THREE)[0], cluster.restore_test_results()),
         (unchecked, vec![false])
     );
 }
@@ -181,7 +181,7 @@ fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     cluster.grant(cluster.takeover(false));
     cluster.lose_points(TWO, &[newest]);
     expect(
-        &cluster.new_letters(),
+        &cluster.new_mails(),
         &["A recovery point of pbx is gone from its pool on host2"],
     );
     assert!(

@@ -9,7 +9,7 @@ use super::routing::{PUBLIC, add_public, forward};
 use super::*;
 
 const NAME: &str = "pbx.example.com";
-const BOTH: &str = "udp 5060 at 203.0.113.0, pbx.example.com";
+const FORWARD_AND_NAME: &str = "udp 5060 at 203.0.113.0, pbx.example.com";
 
 impl Cluster {
     /// A cluster in which `pbx` has a forward and a name, and a backup from before it got either.
@@ -98,7 +98,7 @@ fn a_restored_server_gets_what_was_last_granted_and_a_trial_beside_it_nothing() 
     cluster.restore_named(point, "pbx");
     assert_eq!(
         [cluster.has_and_lacks("pbx"), cluster.has_and_lacks("trial")],
-        [[BOTH, ""], ["", BOTH]]
+        [[FORWARD_AND_NAME, ""], ["", FORWARD_AND_NAME]]
     );
 }
 
@@ -164,7 +164,7 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
             .all(|option| option.level().get() <= 16),
         "0.2.0 reads it"
     );
-    for (is_vouched, expected) in [(false, ["", BOTH]), (true, [BOTH, ""])] {
+    for (is_vouched, expected) in [(false, ["", FORWARD_AND_NAME]), (true, [FORWARD_AND_NAME, ""])] {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
         let spec = manifest.spec();
@@ -211,7 +211,7 @@ fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise(
             .lost_in_takeover(&source_profile, policy)
             .to_string()
     };
-    assert_eq!(lost(&site, &policy), BOTH);
+    assert_eq!(lost(&site, &policy), FORWARD_AND_NAME);
     site.certify().grant(add_public(None));
     assert_eq!(lost(&site, &policy), "");
     let of_customer = SourcePolicy {

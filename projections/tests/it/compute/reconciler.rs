@@ -136,7 +136,7 @@ impl Process {
     }
 
     /// The actions that begin now.
-    fn begun(&mut self, cluster: &Cluster) -> Vec<Action> {
+    fn started_actions(&mut self, cluster: &Cluster) -> Vec<Action> {
         self.advance(cluster, 0);
         self.take(|effect| {
             if let Effect::Run(planned) = effect {
@@ -185,20 +185,20 @@ fn a_replicated_server_starts_only_after_a_renewal() {
     process.find_none_running(&cluster);
     for _ in 0..30 {
         process.renew(&cluster, false);
-        assert_eq!(process.begun(&cluster), []);
+        assert_eq!(process.started_actions(&cluster), []);
         process.now += Duration::from_secs(2);
         process.find_none_running(&cluster);
     }
     process.advance(&cluster, 2);
     process.confirm(&cluster, true);
     assert_eq!(
-        process.begun(&cluster),
+        process.started_actions(&cluster),
         [],
         "the engine service has no lease yet"
     );
     process.apply_grant(&cluster);
     assert!(matches!(
-        process.begun(&cluster)[..],
+        process.started_actions(&cluster)[..],
         [Action::StartLeased(_)]
     ));
 }
@@ -212,7 +212,7 @@ fn a_start_is_given_up_if_a_takeover_began_before_its_renewal() {
     cluster.take_over(false);
     process.confirm(&cluster, true);
     assert_eq!(process.apply_grant(&cluster).unwrap().renewed, []);
-    assert_eq!(process.begun(&cluster), []);
+    assert_eq!(process.started_actions(&cluster), []);
 }
 
 #[test]
@@ -225,12 +225,12 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
     cluster.work_until(Some(Step::Send));
     process.now += Duration::from_secs(1);
     process.find_none_running(&cluster);
-    assert_eq!(process.begun(&cluster), []);
+    assert_eq!(process.started_actions(&cluster), []);
     assert_eq!(
         process.round(&mut cluster).unwrap().renewed,
         [(cluster.pbx, 60)]
     );
-    assert!(matches!(process.begun(&cluster)[0], Action::Transfer(_)));
+    assert!(matches!(process.started_actions(&cluster)[0], Action::Transfer(_)));
 }
 
 #[test]
@@ -267,18 +267,18 @@ fn a_copy_needs_no_new_list_of_running_servers() {
     }
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
-    assert!(matches!(process.begun(&cluster)[..], [Action::Probed(..)]));
+    assert!(matches!(process.started_actions(&cluster)[..], [Action::Probed(..)]));
     assert!(!process.effects.contains(&Effect::Observe));
     cluster.work_until(None);
 
     cluster.take_over(false);
     cluster.work_until(Some(Step::Stop));
     assert!(matches!(
-        process.begun(&cluster)[..],
+        process.started_actions(&cluster)[..],
         [Action::Request(EngineRequest::Stop(..), _)]
     ));
     cluster.work_until(None);
-    assert_eq!(process.begun(&cluster), []);
+    assert_eq!(process.started_actions(&cluster), []);
     assert!(
         process.effects.contains(&Effect::Observe),
         "a stop outdates the list"
@@ -304,7 +304,7 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
         process.find_none_running(&cluster);
         for _ in 0..3 {
             assert_eq!(process.renew(&cluster, true).is_some(), absence.is_none());
-            assert_eq!(process.begun(&cluster), []);
+            assert_eq!(process.started_actions(&cluster), []);
         }
         process.submit_reports(&mut cluster);
         let late = LeasePolicy {
@@ -323,7 +323,7 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
         );
         process.round(&mut cluster);
         assert!(
-            matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]),
+            matches!(process.started_actions(&cluster)[..], [Action::StartLeased(_)]),
             "{absence:?}"
         );
         assert!(!cluster.state().is_away(ONE));
@@ -471,7 +471,7 @@ fn a_server_that_was_taken_over_gets_its_grace_period_only_once_it_is_unplugged(
             .renew(&cluster, has_majority)
             .map(|grant| grant.revoked);
         assert_eq!(revoked, has_majority.then(|| vec![cluster.pbx]));
-        let [Action::Both(EngineRequest::Stop(_, actual_grace), _)] = process.begun(&cluster)[..]
+        let [Action::Both(EngineRequest::Stop(_, actual_grace), _)] = process.started_actions(&cluster)[..]
         else {
             panic!()
         };

@@ -92,7 +92,7 @@ impl Prng {
     }
 }
 
-fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> CustomerCommand {
+fn random_customer_command(prng: &mut Prng, state: &Compute, name: &str) -> CustomerCommand {
     let removal = state
         .kept_customers()
         .rfind(|kept| kept.name == name)
@@ -126,7 +126,7 @@ fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> CustomerComma
     }
 }
 
-fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> ComputeCommand {
+fn random_hosting_command(prng: &mut Prng, cluster: &Cluster, customer: String) -> ComputeCommand {
     let number = prng.small();
     let job = format!("job{number}");
     let selection = prng.pick(&[
@@ -233,13 +233,13 @@ fn random_command(prng: &mut Prng, cluster: &Cluster) -> CommandBody {
             before: None,
         }),
         7..=14 => {
-            let command = about_customer(prng, cluster.state(), &customer);
+            let command = random_customer_command(prng, cluster.state(), &customer);
             CommandBody::compute(ComputeCommand::Customer {
                 name: customer,
                 command,
             })
         }
-        _ => CommandBody::compute(about_hosting(prng, cluster, customer)),
+        _ => CommandBody::compute(random_hosting_command(prng, cluster, customer)),
     }
 }
 

@@ -318,7 +318,7 @@ impl Cluster {
     }
 
     /// Returns the share that each task has read, or `boot`.
-    pub(super) fn do_what_is_due(&mut self, integrity: &Integrity) -> Vec<String> {
+    pub(super) fn run_due_tasks(&mut self, integrity: &Integrity) -> Vec<String> {
         let mut done = Vec::new();
         loop {
             self.due();
@@ -355,7 +355,7 @@ fn another_share_is_read_each_night_and_a_backup_is_booted_each_cycle() {
     cluster.pass_until(120);
     let days = [0, 3_600, 3_600, DAY - 3_600, 43_200, 6 * DAY - 43_200 + 9].map(|seconds| {
         cluster.world.pass(seconds);
-        cluster.do_what_is_due(&Integrity::Whole).join(" ")
+        cluster.run_due_tasks(&Integrity::Whole).join(" ")
     });
     assert_eq!(days, ["boot", "1/64", "", "2/64", "", "3/64 boot"]);
     assert!(
@@ -391,7 +391,7 @@ fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
     );
     cluster.work_on(restore.id, None);
     assert_eq!(
-        cluster.do_what_is_due(&Integrity::Whole),
+        cluster.run_due_tasks(&Integrity::Whole),
         [DataShare::WHOLE.to_string()]
     );
 }
@@ -434,7 +434,7 @@ fn a_cluster_without_defaults_proves_nothing() {
     let mut cluster = with_repository();
     cluster.run("nightly");
     cluster.world.pass(40 * DAY);
-    assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [""; 0]);
+    assert_eq!(cluster.run_due_tasks(&Integrity::Whole), [""; 0]);
     assert!(
         !cluster
             .state()
@@ -456,7 +456,7 @@ fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
     cluster.work_until(None);
     for (seconds, boots) in [(290, 0), (30, 1)] {
         cluster.world.pass(seconds);
-        assert_eq!(cluster.do_what_is_due(&Integrity::Whole).len(), boots);
+        assert_eq!(cluster.run_due_tasks(&Integrity::Whole).len(), boots);
     }
 }
 
@@ -476,7 +476,7 @@ fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it
     let backup = cluster.state().points().next().unwrap().id;
     cluster.grant(ComputeCommand::RestoreTest(backup));
     cluster.answer(Err(damage.clone()));
-    assert_eq!(cluster.do_what_is_due(&Integrity::Damaged(damage)), ["1/1"]);
+    assert_eq!(cluster.run_due_tasks(&Integrity::Damaged(damage)), ["1/1"]);
     let RemoteCommand::AddRepository {
         dataset,
         repository,
@@ -490,12 +490,12 @@ fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it
             repository,
         })
         .unwrap();
-    cluster.do_what_is_due(&Integrity::Whole);
+    cluster.run_due_tasks(&Integrity::Whole);
     assert!(is_damaged(&cluster));
     cluster
         .ask_remote(RemoteCommand::CheckRepository("vault".to_owned()))
         .unwrap();
-    cluster.do_what_is_due(&Integrity::Whole);
+    cluster.run_due_tasks(&Integrity::Whole);
     assert!(!is_damaged(&cluster));
 }
 

@@ -35,7 +35,7 @@ impl Cluster {
         self.world.submit(join).map(|_| HostId::new(4))
     }
 
-    pub(super) fn ask_about_acme(&mut self, command: CustomerCommand) {
+    pub(super) fn run_acme_command(&mut self, command: CustomerCommand) {
         self.grant(ComputeCommand::Customer {
             name: "acme".to_owned(),
             command,
@@ -113,7 +113,7 @@ fn a_customer_with_too_many_deleted_servers_loses_none_and_deletes_no_further_on
     }
     let server = cluster.create(new_in("acme", "a"));
     cluster.refuse(ComputeCommand::Delete(server), "list_full", "--purge");
-    cluster.ask_about_acme(CustomerCommand::Remove);
+    cluster.run_acme_command(CustomerCommand::Remove);
     assert_eq!(cluster.deleted().len(), 65);
 }
 
@@ -140,7 +140,7 @@ fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
     let server = cluster.create(new_in("acme", "a"));
-    cluster.ask_about_acme(CustomerCommand::Remove);
+    cluster.run_acme_command(CustomerCommand::Remove);
     let removed_at = cluster.state().kept_customers().next().unwrap().removed_at;
 
     cluster.add_customer("acme");
@@ -166,7 +166,7 @@ fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
         "already_exists",
         "--as",
     );
-    cluster.ask_about_acme(undelete(Some("former")));
+    cluster.run_acme_command(undelete(Some("former")));
     let restored = cluster.server("a");
     assert_eq!(
         (

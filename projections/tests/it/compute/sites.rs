@@ -4,7 +4,7 @@
 use super::*;
 
 const PAIRING: PairingId = PairingId::new([6; 16]);
-const THEIRS: ServerId = ServerId::new([9; 16]);
+const SOURCE_SERVER: ServerId = ServerId::new([9; 16]);
 
 fn name() -> String {
     "other".to_owned()
@@ -100,7 +100,7 @@ impl Cluster {
 
     fn kept(&self) -> Vec<u8> {
         self.state()
-            .points_from_site(THEIRS)
+            .points_from_site(SOURCE_SERVER)
             .map(|point| point.id.get()[0])
             .collect()
     }
@@ -116,7 +116,7 @@ impl Cluster {
         })
         .unwrap();
         site.complete(ComputeCommand::Remote(RemoteCommand::TakeOver {
-            server: THEIRS,
+            server: SOURCE_SERVER,
             point: None,
         }));
         site
@@ -126,7 +126,7 @@ impl Cluster {
     fn give_last_snapshot(&mut self, point: RecoveryPointId) {
         let wanted = RemoteReport::SnapshotWanted {
             site: name(),
-            server: THEIRS,
+            server: SOURCE_SERVER,
             point,
             is_last: true,
         };
@@ -197,7 +197,7 @@ fn a_point_that_the_next_one_does_not_build_on_is_held_for_a_week() {
         let base = base.map(|point| site.copy_of_source(point).point);
         site.learn(RemoteReport::BuiltOn {
             source: name(),
-            server: THEIRS,
+            server: SOURCE_SERVER,
             base,
         })
         .unwrap();
@@ -217,7 +217,7 @@ fn a_source_that_sends_only_whole_points_has_a_bounded_number_held() {
         site.receive(point).unwrap();
         site.learn(RemoteReport::BuiltOn {
             source: name(),
-            server: THEIRS,
+            server: SOURCE_SERVER,
             base: None,
         })
         .unwrap();
@@ -288,7 +288,7 @@ fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address
     let mut unmapped = Cluster::as_site(None);
     unmapped.receive(1).unwrap();
     let take_over = ComputeCommand::Remote(RemoteCommand::TakeOver {
-        server: THEIRS,
+        server: SOURCE_SERVER,
         point: None,
     });
     unmapped.refuse(
@@ -318,14 +318,14 @@ fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot()
             done: done.to_vec(),
         };
     site.give_last_snapshot(last);
-    assert_eq!(site.learn(status(&[THEIRS], &[])).unwrap(), []);
-    site.learn(status(&[], &[(THEIRS, RecoveryPointId::new([1; 16]))]))
+    assert_eq!(site.learn(status(&[SOURCE_SERVER], &[])).unwrap(), []);
+    site.learn(status(&[], &[(SOURCE_SERVER, RecoveryPointId::new([1; 16]))]))
         .unwrap();
     assert!(
         site.server("pbx-other").is_on,
         "a failback that is given up starts it again"
     );
-    site.learn(status(&[], &[(THEIRS, last)])).unwrap();
+    site.learn(status(&[], &[(SOURCE_SERVER, last)])).unwrap();
     assert!(
         site.server("pbx-other").is_on,
         "it has run since that snapshot"
@@ -333,9 +333,9 @@ fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot()
 
     let newer = RecoveryPointId::new([3; 16]);
     site.give_last_snapshot(newer);
-    site.learn(status(&[], &[(THEIRS, newer)])).unwrap();
+    site.learn(status(&[], &[(SOURCE_SERVER, newer)])).unwrap();
     site.work_until(None);
-    assert!(site.state().server(THEIRS).is_none() && site.kept().contains(&3));
+    assert!(site.state().server(SOURCE_SERVER).is_none() && site.kept().contains(&3));
 }
 
 #[test]

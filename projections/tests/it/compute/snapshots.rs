@@ -110,7 +110,7 @@ fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
             "{}",
             cluster.why_failed()
         );
-        expect(&cluster.new_letters(), &["The rollback of pbx has failed"]);
+        expect(&cluster.new_mails(), &["The rollback of pbx has failed"]);
     }
 }
 

@@ -33,7 +33,7 @@ impl Cluster {
 
     fn remove_acme(&mut self) -> Timestamp {
         self.world.pass(60);
-        self.ask_about_acme(CustomerCommand::Remove);
+        self.run_acme_command(CustomerCommand::Remove);
         self.world.pass(60);
         self.state()
             .kept_customers()
@@ -43,7 +43,7 @@ impl Cluster {
     }
 
     fn bring_back(&mut self, removed_at: Timestamp, name: &str) {
-        self.ask_about_acme(CustomerCommand::Undelete {
+        self.run_acme_command(CustomerCommand::Undelete {
             removed_at,
             new_name: Some(name.to_owned()),
         });
@@ -354,7 +354,7 @@ fn an_unblock_comes_back_unless_its_address_was_blocked_again() {
     };
     cluster.order(block(OFFICE, 36_000));
     cluster.order(block(attacker, 36_000));
-    cluster.ask_about_acme(CustomerCommand::Unblock(vec![OFFICE, attacker]));
+    cluster.run_acme_command(CustomerCommand::Unblock(vec![OFFICE, attacker]));
     let removed_at = cluster.remove_acme();
     cluster.order(block(attacker, 72_000));
     cluster.bring_back(removed_at, "former");
@@ -372,13 +372,13 @@ fn an_unblock_comes_back_unless_its_address_was_blocked_again() {
 fn a_suspended_customer_returns_suspended_and_resuming_starts_what_ran() {
     for reason in ["", "toll fraud"] {
         let (mut cluster, _) = Cluster::with_acme();
-        cluster.ask_about_acme(CustomerCommand::Suspend(reason.to_owned()));
+        cluster.run_acme_command(CustomerCommand::Suspend(reason.to_owned()));
         let removed_at = cluster.remove_acme();
         cluster.bring_back(removed_at, "acme");
         let suspension = cluster.world.views.accounts.suspension("acme").unwrap();
         assert_eq!(suspension.reason, reason);
         assert!(!suspension.is_removed && !cluster.server("a").is_on);
-        cluster.ask_about_acme(CustomerCommand::Resume);
+        cluster.run_acme_command(CustomerCommand::Resume);
         assert!(cluster.server("a").is_on);
     }
 }
@@ -400,7 +400,7 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
             until: then,
             usage,
         };
-        cluster.ask_about_acme(CustomerCommand::Suspend(String::new()));
+        cluster.run_acme_command(CustomerCommand::Suspend(String::new()));
         let removed_at = cluster.remove_acme();
         let stopped = cluster
             .state()
@@ -544,6 +544,6 @@ fn a_later_customer_of_the_same_name_gets_no_calls_with_the_same_server() {
             .retention_in_folder(server, "acme")
             .is_some()
     );
-    cluster.ask_about_acme(CustomerCommand::Purge(Some(removed_at)));
+    cluster.run_acme_command(CustomerCommand::Purge(Some(removed_at)));
     assert_eq!(cluster.state().retention_in_folder(server, "acme"), None);
 }

@@ -225,7 +225,7 @@ impl Reader {
         let indicator = Indicator::Replied(
             probe.target.clone(),
             if is_challenge {
-                Indicator::GOES_ON
+                Indicator::CHALLENGED_STATUS
             } else {
                 status
             },
@@ -283,7 +283,7 @@ impl Reader {
 
     /// Notes that a client has sent data in a TLS session with a followed system.
     pub(crate) fn visited(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) {
-        if self.visitors.is_regular(system, client, now)
+        if self.visitors.record_visit(system, client, now)
             && let Some(Followed { activity, .. }) = self.enter(system)
         {
             activity.has_tls_client = true;

@@ -36,7 +36,7 @@ impl Visitors {
 
     /// Records a client's data. Returns whether the client has a long-lived session or keeps
     /// returning.
-    pub(super) fn is_regular(
+    pub(super) fn record_visit(
         &mut self,
         system: IpAddr,
         client: SocketAddr,

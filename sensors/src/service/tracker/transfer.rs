@@ -6,7 +6,7 @@ use log_format::codec::{decode_state, encode_state};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
-use super::{MAX_GAP, MAX_HELD, System, Tracker, sealed, unsealed};
+use super::{MAX_GAP, MAX_ENTRIES, System, Tracker, with_checksum, verify_checksum};
 
 /// Distinguishes an export from a saved tracker in the checksum.
 const KIND: &[u8] = b"server";
@@ -42,13 +42,13 @@ impl Tracker {
                 .iter()
                 .filter_map(|address| Some((address, known(address)?.1))),
         );
-        Some(sealed(KIND, encode_state(&(heard_at, systems)).ok()?))
+        Some(with_checksum(KIND, encode_state(&(heard_at, systems)).ok()?))
     }
 
     /// Takes over what a server had on its former host. What this host has seen itself wins.
     /// Damaged bytes are ignored, and so are addresses that are not followed for this server.
     pub fn import(&mut self, server: ServerId, arrival: Arrival, bytes: &[u8], now: Timestamp) {
-        let decoded = unsealed(KIND, bytes).and_then(|state| decode_state(state).ok());
+        let decoded = verify_checksum(KIND, bytes).and_then(|state| decode_state(state).ok());
         let Some((heard_at, systems)): Option<(Timestamp, Vec<(IpAddr, System)>)> = decoded else {
             return;
         };
@@ -58,7 +58,7 @@ impl Tracker {
             .into_iter()
             .filter(|(_, former)| should_import(former))
         {
-            let free_slots = MAX_HELD.saturating_sub(self.systems.values().map(System::len).sum());
+            let free_slots = MAX_ENTRIES.saturating_sub(self.systems.values().map(System::len).sum());
             let Some(current) = self
                 .systems
                 .get_mut(&address)

@@ -293,7 +293,7 @@ impl Host {
     }
 
     /// A REGISTER without a response.
-    pub(super) fn knock(
+    pub(super) fn send_register(
         &mut self,
         phone: Device,
         seconds: u32,
@@ -319,14 +319,14 @@ impl Host {
 
     pub(super) fn sign_on(&mut self, phones: &[Device], seconds: u32) {
         for phone in phones {
-            let sent = self.knock(*phone, seconds, &[CREDENTIALS]);
+            let sent = self.send_register(*phone, seconds, &[CREDENTIALS]);
             self.answer(&sent, 200, &[]);
         }
     }
 
-    pub(super) fn turn_down(&mut self, phones: &[Device], status: u16) {
+    pub(super) fn refuse_registrations(&mut self, phones: &[Device], status: u16) {
         for phone in phones {
-            let sent = self.knock(*phone, 600, &[CREDENTIALS]);
+            let sent = self.send_register(*phone, 600, &[CREDENTIALS]);
             self.answer(&sent, status, &[]);
         }
     }

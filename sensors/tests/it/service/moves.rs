@@ -20,7 +20,7 @@ fn troubled() -> (Host, Outcomes) {
     host.sign_on(&office::<3>(2), 60);
     register(&mut host, "line1", 403);
     host.after(70);
-    host.turn_down(&phones, 503);
+    host.refuse_registrations(&phones, 503);
     for callee in 1..=5 {
         host.dial((phones[0].at, 100), callee, 500);
     }

@@ -25,7 +25,7 @@ pub(super) fn ask_unanswered(
     for _ in 0..3 {
         meanwhile(host);
         for phone in phones.iter() {
-            host.knock(*phone, 600, &[]);
+            host.send_register(*phone, 600, &[]);
         }
         host.after(2);
     }
@@ -45,7 +45,7 @@ fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond(
         },
     ];
     assert_eq!(ask_unanswered(&mut host, &others, |_| {}).responses, Works);
-    host.knock(phone, 600, &[]);
+    host.send_register(phone, 600, &[]);
     assert_eq!(host.outcomes(120).responses, Works);
     let asks_itself = |host: &mut Host| drop(host.reach(phone.at, "OPTIONS", 100, &[]));
     assert_eq!(
@@ -56,7 +56,7 @@ fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond(
     host.tracker.restarted(&SYSTEM, host.wire.now);
     host.restart_palisade(600);
     assert_eq!(host.outcomes(2 * DAY).responses, Fails(()));
-    host.turn_down(&[phone], 401);
+    host.refuse_registrations(&[phone], 401);
     assert_eq!(host.outcomes(0).responses, Works);
 }
 
@@ -107,7 +107,7 @@ fn a_flood_of_unknown_sources_neither_raises_nor_hides_a_failure() {
     host.sign_on(&[phone], 600);
     let flood = |host: &mut Host| {
         for number in 0..300 {
-            host.turn_down(
+            host.refuse_registrations(
                 &[Device {
                     at: unknown_source(number),
                     ..phone
@@ -128,7 +128,7 @@ fn a_flood_of_unknown_sources_neither_raises_nor_hides_a_failure() {
         Fails(())
     );
     flood(&mut host);
-    host.turn_down(&[phone; 3], 503);
+    host.refuse_registrations(&[phone; 3], 503);
     assert_eq!(host.outcomes(0).registrations, Fails(503));
 }
 
@@ -151,7 +151,7 @@ fn registrations_fail_by_three_faults_or_by_refusals_of_several_phones() {
         host.sign_on(&phones[..known], 600);
         host.summary();
         for index in refused.iter() {
-            host.turn_down(&[phones[*index]], status);
+            host.refuse_registrations(&[phones[*index]], status);
         }
         assert_eq!(
             host.outcomes(0).registrations,
@@ -167,8 +167,8 @@ fn a_challenge_is_no_refusal_unless_it_is_for_credentials_with_a_good_nonce() {
     let phones = office::<3>(1);
     host.sign_on(&phones, 600);
     for phone in phones.repeat(3) {
-        let plain = host.knock(phone, 600, &[]);
-        let signed = host.knock(phone, 600, &[CREDENTIALS]);
+        let plain = host.send_register(phone, 600, &[]);
+        let signed = host.send_register(phone, 600, &[CREDENTIALS]);
         host.answer(&plain, 401, &[]);
         host.answer(
             &signed,
@@ -187,16 +187,16 @@ fn phones_that_fail_while_another_succeeds_count_no_more_until_they_succeed() {
     let mut host = Host::new();
     let phones = office::<4>(1);
     host.sign_on(&phones, 600);
-    host.turn_down(&phones[1..], 403);
+    host.refuse_registrations(&phones[1..], 403);
     host.restart_palisade(600);
     assert_eq!(host.outcomes(2 * DAY).registrations, Fails(403));
     host.sign_on(&phones, 600);
-    host.turn_down(&phones[1..], 403);
+    host.refuse_registrations(&phones[1..], 403);
     host.sign_on(&phones[..1], 600);
-    host.turn_down(&phones[1..].repeat(3), 403);
+    host.refuse_registrations(&phones[1..].repeat(3), 403);
     assert_eq!(host.outcomes(0).registrations, Works);
     host.sign_on(&phones, 600);
-    host.turn_down(&phones[1..], 403);
+    host.refuse_registrations(&phones[1..], 403);
     assert_eq!(host.outcomes(0).registrations, Fails(403));
 }
 
@@ -207,7 +207,7 @@ fn phones_that_lapse_because_the_system_refuses_them_are_no_gone_office() {
     let [other] = office(2);
     host.sign_on(&phones, 60);
     host.after(40);
-    host.turn_down(&phones, 503);
+    host.refuse_registrations(&phones, 503);
     assert_eq!(host.outcomes(60).offices, Unknown);
     host.sign_on(&[other], 600);
     assert_eq!(host.outcomes(60).offices, Works);
@@ -306,7 +306,7 @@ fn a_dismissed_failure_of_the_system_comes_back_only_by_new_evidence() {
     host.sign_on(&phones, 3_600);
     let fail = |host: &mut Host| {
         host.after(1);
-        host.turn_down(&phones, 503);
+        host.refuse_registrations(&phones, 503);
         for callee in 1..=5 {
             host.dial((phones[0].at, 100), callee, 500);
         }
@@ -344,7 +344,7 @@ fn without_a_sensor_the_outcomes_are_unknown() {
     let mut host = Host::new();
     let phones = office::<3>(1);
     host.sign_on(&phones, 3_600);
-    host.turn_down(&phones, 503);
+    host.refuse_registrations(&phones, 503);
     assert_eq!(host.summary().served, Some((host.wire.now, PBX.port())));
     let later = host
         .tracker

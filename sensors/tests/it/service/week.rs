@@ -138,7 +138,7 @@ impl Week {
             let seconds = if kind == Kind::Desk { 3_600 } else { 900 };
             member.refresh_at = self.now + seconds * 9 / 10;
             member.registered_until = self.now + seconds;
-            let plain = self.host.knock(member.device, seconds as u32, &[]);
+            let plain = self.host.send_register(member.device, seconds as u32, &[]);
             self.host.answer(&plain, 401, &[]);
             self.host.sign_on(&[member.device], seconds as u32);
         }
@@ -218,7 +218,7 @@ impl Week {
             for number in 0..20 {
                 let known = self.any_member().0;
                 let status = [401, 403, 503][self.below(3) as usize];
-                self.host.turn_down(
+                self.host.refuse_registrations(
                     &[Device {
                         at: scanner,
                         ..known

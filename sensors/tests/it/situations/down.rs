@@ -3,7 +3,7 @@
 use super::packets::{UNKNOWN_AUTHORITY, Unreachable, begin_tls, send_undelivered};
 use super::talk::{office, rest, row, sign_in, sip_at};
 use super::{About, Address, Attack, SYSTEM, Situation, USUAL};
-use crate::catalogue::first;
+use crate::catalogue::initial_request;
 use crate::wire::{PBX, Phone, Wire};
 
 const HOTEL: Address = [203, 0, 113, 30];
@@ -85,7 +85,7 @@ fn rack_without_power(wire: &mut Wire) {
             for (number, phone) in phones.iter().enumerate() {
                 let ends = (phone.at, sip_at(system));
                 let plain = wire.register(phone, None);
-                let lamp = first("SUBSCRIBE", ends.0, (ends.1, "400"), wire.fresh());
+                let lamp = initial_request("SUBSCRIBE", ends.0, (ends.1, "400"), wire.fresh());
                 if number % 20 == 0 {
                     send_undelivered(wire, ends, &plain, ROUTER, Unreachable::Host);
                 } else {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::packets::{name_answer, name_question};
 use super::talk::{answer, call, office, rest, row, sign_in, sip_at};
 use super::{About, Address, Attack, SYSTEM, Situation, USUAL};
-use crate::catalogue::{first, request};
+use crate::catalogue::{initial_request, request};
 use crate::wire::{PBX, Wire, challenged, phone};
 
 const OFFICE: Address = [203, 0, 113, 20];
@@ -92,7 +92,7 @@ fn forged_calls(wire: &mut Wire) {
     for number in 0..12_000_u32 {
         let ends = (forged(number), PBX);
         let user = (100 + number * 7 % 900).to_string();
-        let invite = first(
+        let invite = initial_request(
             "INVITE",
             ends.0,
             (PBX, &user),

@@ -48,8 +48,8 @@ pub(super) fn send_undelivered(
 pub(super) struct Connection {
     client: (Address, u16),
     server: (Address, u16),
-    said: u32,
-    heard: u32,
+    client_sequence: u32,
+    server_sequence: u32,
 }
 
 impl Connection {
@@ -60,37 +60,37 @@ impl Connection {
         Self {
             client,
             server,
-            said: 1_001,
-            heard: 7_001,
+            client_sequence: 1_001,
+            server_sequence: 7_001,
         }
     }
 
     pub(super) fn say(&mut self, wire: &mut Wire, bytes: &[u8]) {
         wire.frame(&packet(
             (self.client, self.server),
-            (self.said, self.heard),
+            (self.client_sequence, self.server_sequence),
             ACK,
             bytes,
         ));
-        self.said += u32::try_from(bytes.len()).unwrap();
+        self.client_sequence += u32::try_from(bytes.len()).unwrap();
     }
 
     pub(super) fn hear(&mut self, wire: &mut Wire, bytes: &[u8]) {
         wire.frame(&packet(
             (self.server, self.client),
-            (self.heard, self.said),
+            (self.server_sequence, self.client_sequence),
             ACK,
             bytes,
         ));
-        self.heard += u32::try_from(bytes.len()).unwrap();
+        self.server_sequence += u32::try_from(bytes.len()).unwrap();
     }
 
     pub(super) fn close(self, wire: &mut Wire) {
         let there = (self.client, self.server);
         let back = (self.server, self.client);
-        wire.frame(&packet(there, (self.said, self.heard), ACK | FIN, &[]));
-        wire.frame(&packet(back, (self.heard, self.said + 1), ACK | FIN, &[]));
-        wire.frame(&packet(there, (self.said + 1, self.heard + 1), ACK, &[]));
+        wire.frame(&packet(there, (self.client_sequence, self.server_sequence), ACK | FIN, &[]));
+        wire.frame(&packet(back, (self.server_sequence, self.client_sequence + 1), ACK | FIN, &[]));
+        wire.frame(&packet(there, (self.client_sequence + 1, self.server_sequence + 1), ACK, &[]));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::talk::{Call, answer, ask, call, office, options, register_at, rest, sign_in, sip_at};
 use super::{Address, SYSTEM, Situation, USUAL};
-use crate::catalogue::first;
+use crate::catalogue::initial_request;
 use crate::wire::{PASSWORD, PBX, Phone, Wire};
 
 const CARRIER: Address = [192, 0, 2, 40];
@@ -172,7 +172,7 @@ fn business_abroad(wire: &mut Wire) {
             agent: "Asterisk PBX 20.5.0",
         };
         register_at(wire, &trunk, sip_at(PROVIDER), PASSWORD);
-        let message = first("MESSAGE", PBX, (sip_at(BRANCH), "desk"), wire.fresh());
+        let message = initial_request("MESSAGE", PBX, (sip_at(BRANCH), "desk"), wire.fresh());
         ask(
             wire,
             (PBX, sip_at(BRANCH)),

@@ -41,7 +41,7 @@ fn registration(wire: &mut Wire, phone: &Phone, password: &str) -> [Vec<u8>; 4] 
     [plain, challenge, signed, last]
 }
 
-fn ways(phone: &Phone) -> [Way; 2] {
+fn directions(phone: &Phone) -> [Way; 2] {
     let server = std::net::SocketAddrV4::new(*sip_at(SYSTEM).ip(), 5061);
     [(phone.at, server), (server, phone.at)]
 }
@@ -52,7 +52,7 @@ fn minute_is_reported_again(wire: &mut Wire) {
     for password in ["tulip", "Tulip", "tulip1", "Tulip1", "tulip!", "Tulip!"] {
         for (message, ends) in registration(wire, &worker, password)
             .into_iter()
-            .zip(ways(&worker).iter().cycle())
+            .zip(directions(&worker).iter().cycle())
         {
             wire.report_tls(Some(wire.now), *ends, &message);
             minute.push((wire.now, *ends, message));
@@ -65,7 +65,7 @@ fn minute_is_reported_again(wire: &mut Wire) {
     rest(wire, 600);
     for (message, ends) in registration(wire, &worker, PASSWORD)
         .iter()
-        .zip(ways(&worker).into_iter().cycle())
+        .zip(directions(&worker).into_iter().cycle())
     {
         wire.report_tls(Some(wire.now), ends, message);
     }
@@ -104,7 +104,7 @@ fn reports_in_pieces(wire: &mut Wire) {
     let callers = office(CALL_CENTRE, 42_000, 700, 25);
     for _call in 0..4 {
         for caller in &callers {
-            let [there, back] = ways(caller);
+            let [there, back] = directions(caller);
             let plain = long_invite(wire, caller, None);
             let nonce = format!("call-{}", wire.fresh());
             let challenge = proxy_challenge(&plain, &nonce);
@@ -130,7 +130,7 @@ fn reports_in_pieces(wire: &mut Wire) {
     let guesser = phone(GUESSER, 52_000, "701");
     for guess in 0..15 {
         let messages = registration(wire, &guesser, &format!("summer{guess}"));
-        for (message, ends) in messages.iter().zip(ways(&guesser).into_iter().cycle()) {
+        for (message, ends) in messages.iter().zip(directions(&guesser).into_iter().cycle()) {
             wire.report_tls(Some(wire.now), ends, message);
         }
         rest(wire, 2);

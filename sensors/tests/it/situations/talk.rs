@@ -8,7 +8,7 @@ use sensors::Verdict;
 use sip::builder::Response;
 
 use super::Address;
-use crate::catalogue::{first, request};
+use crate::catalogue::{initial_request, request};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, challenged, phone};
 
 /// Sender and receiver.
@@ -85,7 +85,7 @@ pub(super) fn ask(wire: &mut Wire, ends: Way, request: &[u8], answer: &[u8]) {
 
 /// An OPTIONS request, as from monitoring or another telephone system.
 pub(super) fn options(wire: &mut Wire, ends: Way, user: &str, status: u16) {
-    let options = first("OPTIONS", ends.0, (ends.1, user), wire.fresh());
+    let options = initial_request("OPTIONS", ends.0, (ends.1, user), wire.fresh());
     ask(wire, ends, &options, &answer(&options, status));
 }
 
@@ -142,7 +142,7 @@ pub(super) struct Call {
 impl Call {
     pub(super) fn place(wire: &mut Wire, way: Way, user: &str) -> Self {
         let number = wire.fresh();
-        let invite = first("INVITE", way.0, (way.1, user), number);
+        let invite = initial_request("INVITE", way.0, (way.1, user), number);
         ask(wire, way, &invite, &answer(&invite, 100));
         Self {
             way,
@@ -156,7 +156,7 @@ impl Call {
     pub(super) fn sign(wire: &mut Wire, caller: &Phone, user: &str, password: &str) -> Self {
         let way = (caller.at, PBX);
         let nonce = format!("call-{}", wire.fresh());
-        let plain = first("INVITE", way.0, (PBX, user), wire.fresh());
+        let plain = initial_request("INVITE", way.0, (PBX, user), wire.fresh());
         ask(wire, way, &plain, &proxy_challenge(&plain, &nonce));
         let number = wire.fresh();
         let invite = request("INVITE", way.0, (PBX, user), number)
@@ -196,7 +196,7 @@ impl Call {
 
     /// The caller hangs up before an answer, which the system confirms.
     pub(super) fn cancel(&self, wire: &mut Wire, status: u16) {
-        let cancel = first("CANCEL", self.way.0, (self.way.1, &self.user), self.number);
+        let cancel = initial_request("CANCEL", self.way.0, (self.way.1, &self.user), self.number);
         ask(wire, self.way, &cancel, &answer(&cancel, 200));
         self.end(wire, status);
     }

@@ -168,7 +168,7 @@ impl Engine {
                 self.store(ceph, pool, *of)?.snapshot(pool, *of, *point)?
             }
         };
-        self.keep_volume(ceph, epoch_token, pool, writes)
+        self.commit_volume(ceph, epoch_token, pool, writes)
     }
 
     /// Makes a volume from data that has come from outside the host's pools.
@@ -180,13 +180,13 @@ impl Engine {
         writes: u64,
     ) -> Result<(), Problem> {
         if self.draft(ceph, epoch_token, pool, false)? {
-            self.keep_volume(ceph, epoch_token, pool, writes)
+            self.commit_volume(ceph, epoch_token, pool, writes)
         } else {
             Ok(())
         }
     }
 
-    fn keep_volume(
+    fn commit_volume(
         &mut self,
         ceph: &mut Ceph,
         EpochToken { server, epoch }: EpochToken,

@@ -27,7 +27,7 @@ use projections::read::ReadModels;
 use crate::host::address_of;
 use crate::prng::Prng;
 use crate::servers::engine::{Engine, SHARED, Store, problem};
-use crate::servers::plain::{MOST_DECISIONS, START, inactive_after};
+use crate::servers::plain::{MAX_DECISIONS, START, inactive_after};
 use crate::servers::shell::Shell;
 use crate::servers::{LEASE_SECONDS, Request, Site, StepContext};
 
@@ -255,7 +255,7 @@ impl Cluster {
     }
 
     /// Does what `recover --force-new-cluster` does on this host.
-    pub(super) fn go_on_alone(&mut self, survivor: HostId) {
+    pub(super) fn force_new_cluster(&mut self, survivor: HostId) {
         let others = self.members().into_iter().filter(|host| *host != survivor);
         let removed = others
             .map(|host| {
@@ -571,7 +571,7 @@ impl Cluster {
         for body in marks.into_iter().chain(reports) {
             self.lead(body);
         }
-        for _ in 0..MOST_DECISIONS {
+        for _ in 0..MAX_DECISIONS {
             let revision = self.state().revision();
             if now.subsec_millis() == 0 && self.state().may_be_due(START.after(now)) {
                 self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)));
@@ -660,13 +660,13 @@ impl Cluster {
         self.views.evolve(self.model.applied().next(), &envelope);
         self.model.evolve(self.model.applied().next(), &envelope);
         if self.model.applied().get().is_multiple_of(SAVED_EVERY) {
-            self.go_on_from_saved_state();
+            self.save_and_reload();
         }
     }
 
     /// Saves and reloads the state as a restart does, so that the rules are also judged on a saved
     /// state.
-    fn go_on_from_saved_state(&mut self) {
+    fn save_and_reload(&mut self) {
         let folded = Folded {
             model: std::mem::take(&mut self.model),
             views: std::mem::take(&mut self.views),

@@ -159,7 +159,7 @@ impl World {
         Some(())
     }
 
-    fn spoil_path(
+    fn break_path(
         &mut self,
         choice: &mut Choice,
         fault: PathFault,
@@ -186,11 +186,11 @@ impl World {
     }
 
     pub(super) fn cut_all_links(&mut self, choice: &mut Choice) -> Option<()> {
-        self.spoil_path(choice, PathFault::Unplugged, "loses all links")
+        self.break_path(choice, PathFault::Unplugged, "loses all links")
     }
 
     pub(super) fn split_switch(&mut self, choice: &mut Choice) -> Option<()> {
-        self.spoil_path(
+        self.break_path(
             choice,
             PathFault::Split,
             "reaches the router, and no other host on the phones' network",
@@ -198,7 +198,7 @@ impl World {
     }
 
     pub(super) fn filter_bridge(&mut self, choice: &mut Choice) -> Option<()> {
-        self.spoil_path(choice, PathFault::Filtered, "gets the rules of Docker")
+        self.break_path(choice, PathFault::Filtered, "gets the rules of Docker")
     }
 
     pub(super) fn restart_router(&mut self, choice: &mut Choice) -> Option<()> {
@@ -214,14 +214,14 @@ impl World {
     }
 
     /// Repairs the phones' network. The links between the hosts stay as they are.
-    pub(super) fn mend_phones(&mut self) {
+    pub(super) fn repair_phone_network(&mut self) {
         if !std::mem::take(&mut self.source.site.phones.path_faults).is_empty() {
             self.note_fault("the phones' network is whole again");
         }
     }
 
     pub(super) fn rejoin_phones(&mut self, _: &mut Choice) -> Option<()> {
-        self.mend_phones();
+        self.repair_phone_network();
         Some(())
     }
 

@@ -12,7 +12,7 @@ use super::world::{Side, World};
 use super::{Check, Exemption};
 
 /// The maximum number of hosts that the source ever has, removed ones included.
-const MOST_HOSTS: usize = 5;
+const MAX_HOSTS: usize = 5;
 
 impl World {
     pub(super) fn note_fault(&mut self, line: &str) {
@@ -189,7 +189,7 @@ impl World {
 
     /// Brings hosts back until the source has a leader.
     pub(super) fn bring_back_majority(&mut self, choice: &mut Choice) {
-        for _ in 0..MOST_HOSTS {
+        for _ in 0..MAX_HOSTS {
             if !self.source.has_leader() {
                 self.bring_back(choice);
             }
@@ -202,7 +202,7 @@ impl World {
             self.cut_link(choice);
         }
         self.set_power(Side::Site, SITE_HOST, Power::On);
-        self.mend_phones();
+        self.repair_phone_network();
         for host in Vec::from_iter(self.source.machines.keys().copied()) {
             self.set_cut(host, false);
             if self
@@ -266,7 +266,7 @@ impl World {
             .iter()
             .filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
         (staying.len() <= 2 * answering.count()).then_some(())?;
-        self.read_news();
+        self.process_new_events();
         let state_before = self.source.state().clone();
         let question = question_for_removal(self.source.state(), host);
         let announced_losses = self.named_by(&question, host);
@@ -284,7 +284,7 @@ impl World {
     }
 
     pub(super) fn join(&mut self, _: &mut Choice) -> Option<()> {
-        let has_room = self.source.members().len() < 3 && self.source.machines.len() < MOST_HOSTS;
+        let has_room = self.source.members().len() < 3 && self.source.machines.len() < MAX_HOSTS;
         (has_room && self.source.has_leader()).then_some(())?;
         self.source.join();
         self.note_fault(&format!("h{} joins", self.source.machines.len()));
@@ -312,9 +312,9 @@ impl World {
             self.set_power(Side::Source, host, Power::Gone);
         }
         self.set_power(Side::Source, survivor, Power::On);
-        self.read_news();
+        self.process_new_events();
         let state_before = self.source.state().clone();
-        self.source.go_on_alone(survivor);
+        self.source.force_new_cluster(survivor);
         self.note_fault(&format!("recover --force-new-cluster on h{survivor}"));
         self.exempt_moves(None, Exemption::HostRemoved);
         self.check_repository(&state_before);

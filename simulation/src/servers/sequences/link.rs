@@ -180,7 +180,7 @@ impl World {
         } else if self.link.visits.1 <= self.now && self.source.state().site(SITE).is_some() {
             self.link.visits.1 = self.now + VISIT_INTERVAL;
             if self.link.up_since.is_some() {
-                self.tell_site(None);
+                self.report_to_site(None);
                 self.link.visits.0 = self.now;
             }
             self.follow_site();
@@ -325,7 +325,7 @@ impl World {
             self.follow_site();
         }
         if self.source.follows(host) {
-            self.tell_site(Some(manifest.id));
+            self.report_to_site(Some(manifest.id));
         }
         let pool = &transfer.from_pool;
         let server = transfer.epoch_token.server;

@@ -18,7 +18,7 @@ use super::world::World;
 
 impl World {
     /// Reports the state of one server, or of all, to the site.
-    pub(super) fn tell_site(&mut self, only: Option<ServerId>) {
+    pub(super) fn report_to_site(&mut self, only: Option<ServerId>) {
         let state = self.source.state();
         let accounts = self.source.model.accounts();
         let servers = state

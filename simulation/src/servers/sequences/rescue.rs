@@ -14,7 +14,7 @@ use super::world::{Side, World};
 use super::{Check, Exemption};
 
 /// The limit on rounds of following advice. The longest recovery takes fewer.
-const MOST_ROUNDS: usize = 8;
+const MAX_ROUNDS: usize = 8;
 
 impl World {
     pub(super) fn rescue(&mut self, choice: &mut Choice) -> Option<()> {
@@ -36,7 +36,7 @@ impl World {
                 .map(|server| server.id),
         );
         wanted.sort_by_key(|id| self.name((Side::Source, *id)));
-        for _ in 0..MOST_ROUNDS {
+        for _ in 0..MAX_ROUNDS {
             wanted.retain(|id| !self.runs_at_home(*id));
             wanted.first()?;
             let count_before = wanted.len();

@@ -16,7 +16,7 @@ use super::world::{Side, World};
 use crate::servers::engine::{POOL, SHARED};
 
 /// The maximum number of hosts that the source ever has. A reinstalled host counts again.
-const MOST_MACHINES: usize = 8;
+const MAX_MACHINES: usize = 8;
 const PORT: u16 = 7_100;
 
 impl World {
@@ -27,7 +27,7 @@ impl World {
             self.source
                 .is(*host, |machine| machine.power != Power::Gone)
         })?;
-        (self.source.members().len() >= 3 && self.source.machines.len() < MOST_MACHINES)
+        (self.source.members().len() >= 3 && self.source.machines.len() < MAX_MACHINES)
             .then_some(())?;
         // Servers that were started there alone return to the cluster only by a manual adoption.
         self.source

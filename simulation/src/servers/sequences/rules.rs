@@ -106,7 +106,7 @@ impl World {
     }
 
     /// Reads the entries that were added to the logs since the last call.
-    pub(super) fn read_news(&mut self) {
+    pub(super) fn process_new_events(&mut self) {
         self.watch_names();
         for side in Side::BOTH {
             self.check_certificates(side);

@@ -205,7 +205,7 @@ impl World {
         line: &str,
         body: CommandBody,
     ) -> Result<(), String> {
-        self.read_news();
+        self.process_new_events();
         let result = self.cluster_mut(side).ask(body);
         let refusal = result
             .as_ref()
@@ -222,7 +222,7 @@ impl World {
         self.source.pass(self.now);
         self.site.pass(self.now);
         self.serve_link();
-        self.read_news();
+        self.process_new_events();
         self.watch();
     }
 

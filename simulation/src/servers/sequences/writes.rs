@@ -9,7 +9,7 @@ use super::world::{ServerKey, Side};
 /// half. Zero is a template.
 pub(super) type Write = u64;
 
-const HALF: u32 = 32;
+const POSITION_BITS: u32 = 32;
 
 pub(super) struct Branch {
     pub(super) writer: (Side, ServerId),
@@ -28,13 +28,13 @@ pub(super) struct Writes {
 }
 
 impl Writes {
-    fn place_of(write: Write) -> Option<usize> {
-        usize::try_from(write >> HALF).ok()?.checked_sub(1)
+    fn branch_index_of(write: Write) -> Option<usize> {
+        usize::try_from(write >> POSITION_BITS).ok()?.checked_sub(1)
     }
 
     /// Adds a write to a volume that holds `last`, and returns its id.
     pub(super) fn add(&mut self, last: Write, writer: ServerKey, name: &str) -> Write {
-        let last_branch = Self::place_of(last).and_then(|index| self.branches.get_mut(index));
+        let last_branch = Self::branch_index_of(last).and_then(|index| self.branches.get_mut(index));
         if let Some(branch) =
             last_branch.filter(|branch| branch.newest == last && branch.writer == writer)
         {
@@ -42,7 +42,7 @@ impl Writes {
             branch.is_released = false;
             return branch.newest;
         }
-        let newest = (self.branches.len() as u64 + 1) << HALF;
+        let newest = (self.branches.len() as u64 + 1) << POSITION_BITS;
         self.branches.push(Branch {
             writer,
             name: name.to_owned(),
@@ -56,15 +56,15 @@ impl Writes {
     /// Whether a volume or a snapshot that holds `last` has a write.
     pub(super) fn has(&self, last: Write, write: Write) -> bool {
         let parent =
-            |candidate: &Write| Some(self.branches.get(Self::place_of(*candidate)?)?.parent);
+            |candidate: &Write| Some(self.branches.get(Self::branch_index_of(*candidate)?)?.parent);
         std::iter::successors(Some(last), parent)
-            .any(|successor| successor >> HALF == write >> HALF && write <= successor)
+            .any(|successor| successor >> POSITION_BITS == write >> POSITION_BITS && write <= successor)
     }
 
     /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two
     /// are not of one branch.
     pub(super) fn cut_back(&mut self, newest: Write, kept: Write) -> Option<()> {
-        let branch = self.branches.get_mut(Self::place_of(kept)?)?;
+        let branch = self.branches.get_mut(Self::branch_index_of(kept)?)?;
         (branch.newest == newest).then(|| branch.newest = kept)
     }
 

@@ -17,7 +17,7 @@ use projections::feeds::provider::retry_after;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::fetch::{Fetcher, Reason, Target, read, shown, text};
+use crate::fetch::{Fetcher, Reason, Target, read, redacted_url, text};
 
 const ANSWER_TIME: Duration = Duration::from_secs(30);
 const MAX_ANSWER_BYTES: usize = 256 << 10;
@@ -139,7 +139,7 @@ impl HttpClient for Link {
         request: Request<BodyWrapper<Bytes>>,
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>> {
         let link = self.clone();
-        let url = shown(&request.uri().to_string());
+        let url = redacted_url(&request.uri().to_string());
         Box::pin(async move {
             let answer = timeout(ANSWER_TIME, link.exchange(request)).await;
             answer

@@ -17,7 +17,7 @@ use super::{Batch, Intent, Kernel, Tally, timeout};
 
 /// How much longer an exception lasts than its block: more than a convergence tolerates for both
 /// together.
-const OUTLASTS: Duration = Duration::from_secs(10);
+const EXCEPTION_MARGIN: Duration = Duration::from_secs(10);
 
 impl Kernel {
     /// Sends edits to the kernel: new exceptions first, ended ones last. If an exception does not
@@ -81,7 +81,7 @@ impl Batch {
     pub(super) fn spare(&mut self, phone: SocketAddr, system: IpAddr, lasts: Option<Duration>) {
         self.intend(
             exception(phone, system),
-            lasts.and_then(|lasts| timeout(lasts.saturating_add(OUTLASTS))),
+            lasts.and_then(|lasts| timeout(lasts.saturating_add(EXCEPTION_MARGIN))),
         );
     }
 
@@ -114,7 +114,7 @@ pub(super) fn wanted(
         };
         let exceptions = phones
             .iter()
-            .map(|phone| (exception(*phone, at.system), lasts.saturating_add(OUTLASTS)));
+            .map(|phone| (exception(*phone, at.system), lasts.saturating_add(EXCEPTION_MARGIN)));
         for (element, lasts) in exceptions.chain([(block(*at), lasts)]) {
             wanted.extend(
                 element

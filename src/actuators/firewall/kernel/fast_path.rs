@@ -23,14 +23,14 @@ impl Kernel {
 
     /// The number of packets that the fast path has dropped.
     pub(in super::super) fn fast_path_drops(&self) -> u64 {
-        let sets = SetId::ALL.into_iter().filter(|set| script::counts(*set));
+        let sets = SetId::ALL.into_iter().filter(|set| script::has_counter(*set));
         sets.fold(0, |sum, set| {
-            sum.saturating_add(self.dropped_earlier(set).packets)
+            sum.saturating_add(self.dropped_by_fast_path(set).packets)
         })
     }
 
     /// Applies the outcome of edits to the fast path.
-    pub(super) fn fast_path_follows(&mut self, edits: &[Edit], outcomes: &[Outcome]) {
+    pub(super) fn update_fast_path(&mut self, edits: &[Edit], outcomes: &[Outcome]) {
         if !self.fast_path.is_loaded() {
             return;
         }
@@ -56,7 +56,7 @@ impl Kernel {
             }
         }
         if edits.iter().any(|edit| edit.set.holds() == Holds::Ranges) {
-            self.fast_path_follows_networks();
+            self.update_fast_path_networks();
         }
     }
 
@@ -72,7 +72,7 @@ impl Kernel {
             self.fast_path = FastPath::open();
         }
         self.close_ports_of_fast_path();
-        self.fast_path_follows_networks();
+        self.update_fast_path_networks();
         let mirror = &self.mirror;
         let traffic = self.layout.traffic();
         let holds = SetId::ALL
@@ -102,7 +102,7 @@ impl Kernel {
     }
 
     /// Copies the networks of the lists to the fast path.
-    fn fast_path_follows_networks(&mut self) {
+    fn update_fast_path_networks(&mut self) {
         let of_both_families = |ranges: &dyn Fn(Family) -> Ranges| -> BTreeSet<IpNet> {
             Family::ALL
                 .into_iter()
@@ -132,7 +132,7 @@ impl Kernel {
     /// Adds the fast path's drops to those of the set's nftables rule.
     pub(super) fn with_fast_path(&self, count: DropCount) -> DropCount {
         let set = SetId::ALL.into_iter().find(|set| set.name() == count.set);
-        let earlier = set.map(|set| self.dropped_earlier(set)).unwrap_or_default();
+        let earlier = set.map(|set| self.dropped_by_fast_path(set)).unwrap_or_default();
         DropCount {
             set: count.set,
             packets: count.packets.saturating_add(earlier.packets),
@@ -140,7 +140,7 @@ impl Kernel {
         }
     }
 
-    fn dropped_earlier(&self, set: SetId) -> Dropped {
+    fn dropped_by_fast_path(&self, set: SetId) -> Dropped {
         match (set.list, reason(set.list)) {
             (List::DeniedNets, _) | (_, Some(_)) => self
                 .fast_path

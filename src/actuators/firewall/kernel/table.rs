@@ -9,7 +9,7 @@ use super::super::script::{Element, Script};
 use super::super::sets::{Holds, List, SetId};
 use super::super::wire::TableRef;
 use super::super::{FirewallError, NetlinkError, TableState, nft};
-use super::{Kernel, SHORTEST};
+use super::{Kernel, MIN_TIMEOUT};
 
 /// How often setting up the table is retried because devices vanished meanwhile.
 const MAX_TRIES: u32 = 4;
@@ -161,7 +161,7 @@ fn read_elements(
     let installed = inspect::singles(netlink, from, set)?;
     Ok(installed
         .into_iter()
-        .filter(|(_, left)| left.is_none_or(|left| left >= SHORTEST))
+        .filter(|(_, left)| left.is_none_or(|left| left >= MIN_TIMEOUT))
         .map(|(single, timeout)| Element {
             range: single.into(),
             timeout,

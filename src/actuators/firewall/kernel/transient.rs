@@ -19,7 +19,7 @@ type ProbeSource = (IpAddr, u16);
 
 impl Kernel {
     /// Keeps the rules of those nearly always empty lists in which a former run has left elements.
-    pub(super) fn recall(&mut self) -> Result<(), FirewallError> {
+    pub(super) fn detect_awake_lists(&mut self) -> Result<(), FirewallError> {
         let read_error = FirewallError::netlink("read the firewall's addresses");
         let mut awake = BTreeSet::new();
         for set in SetId::ALL {
@@ -60,11 +60,11 @@ impl Kernel {
         {
             awake.insert(List::Pairs);
         }
-        self.keep_awake(awake)
+        self.set_awake_lists(awake)
     }
 
     /// Removes the rules of those lists that are empty again.
-    pub(super) fn let_sleep(
+    pub(super) fn remove_rules_of_empty_lists(
         &mut self,
         desired: &Desired,
         now: Timestamp,
@@ -78,7 +78,7 @@ impl Kernel {
         let flooded = (!desired.flooded.is_empty()).then_some(List::Flooded);
         let pairs = (!desired.pairs.is_empty()).then_some(List::Pairs);
         let customers = (!desired.customers.is_empty()).then_some(List::PartlyBlocked);
-        self.keep_awake(
+        self.set_awake_lists(
             [probe, flooded, pairs, customers]
                 .into_iter()
                 .flatten()
@@ -86,7 +86,7 @@ impl Kernel {
         )
     }
 
-    fn keep_awake(&mut self, awake: BTreeSet<List>) -> Result<(), FirewallError> {
+    fn set_awake_lists(&mut self, awake: BTreeSet<List>) -> Result<(), FirewallError> {
         if awake != *self.layout.awake() {
             self.layout = self.layout.clone().with_awake(awake);
             self.ensure()?;

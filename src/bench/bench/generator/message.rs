@@ -64,10 +64,10 @@ impl Writer {
         fields.write(&mut self.text)?;
         self.record.clear();
         self.record
-            .extend_from_slice(&low_half(at / 1_000_000).to_le_bytes());
+            .extend_from_slice(&low_32_bits(at / 1_000_000).to_le_bytes());
         self.record
-            .extend_from_slice(&low_half(at % 1_000_000).to_le_bytes());
-        let length = low_half(42 + self.text.len() as u64).to_le_bytes();
+            .extend_from_slice(&low_32_bits(at % 1_000_000).to_le_bytes());
+        let length = low_32_bits(42 + self.text.len() as u64).to_le_bytes();
         self.record.extend_from_slice(&length);
         self.record.extend_from_slice(&length);
         frame(&fields, position, &self.text, &mut self.record);
@@ -124,8 +124,8 @@ impl<'a> MessageFields<'a> {
             due.cseq
         };
         let port = match (is_attack, due.client >> 16) {
-            (true, _) => SIP + low_quarter(due.id % 20),
-            (false, 0x0A02) => 20_000 + low_quarter(phone % 50),
+            (true, _) => SIP + low_16_bits(due.id % 20),
+            (false, 0x0A02) => 20_000 + low_16_bits(phone % 50),
             (false, _) => SIP,
         };
         Self {
@@ -138,7 +138,7 @@ impl<'a> MessageFields<'a> {
             callee: 1_000 + phone.wrapping_mul(7_919) % phones,
             branch,
             call,
-            tag: low_half(call),
+            tag: low_32_bits(call),
             nonce: token(challenged).rotate_left(17),
             cnonce: branch.rotate_left(29),
             response: token(due.cseq) ^ branch,
@@ -292,7 +292,7 @@ impl<'a> MessageFields<'a> {
                  uri=\"sip:pbx.example.net\", response=\"{cnonce:016x}{response:016x}\", algorithm=MD5, \
                  cnonce=\"{:08x}\", qop=auth, nc=00000001\r\n",
                 nonce ^ 0xff,
-                low_half(*cnonce)
+                low_32_bits(*cnonce)
             )?;
         }
         write!(out, "User-Agent: {}\r\n", self.agent)?;
@@ -392,10 +392,10 @@ fn frame(fields: &MessageFields<'_>, position: u64, text: &[u8], out: &mut Vec<u
     };
     out.extend_from_slice(&ETHERNET_IPV4);
     let length = text.len() as u64;
-    let identification = low_quarter(position).to_be_bytes();
+    let identification = low_16_bits(position).to_be_bytes();
     let mut ip = Vec::with_capacity(20);
     ip.extend_from_slice(&[0x45, 0]);
-    ip.extend_from_slice(&low_quarter(28 + length).to_be_bytes());
+    ip.extend_from_slice(&low_16_bits(28 + length).to_be_bytes());
     ip.extend_from_slice(&identification);
     ip.extend_from_slice(&[0x40, 0, 64, 17]);
     let addresses = [source.to_be_bytes(), target.to_be_bytes()].concat();
@@ -410,19 +410,19 @@ fn frame(fields: &MessageFields<'_>, position: u64, text: &[u8], out: &mut Vec<u
         0 => u16::MAX,
         checksum => checksum,
     };
-    for number in [ports.0, ports.1, low_quarter(udp_length), checksum] {
+    for number in [ports.0, ports.1, low_16_bits(udp_length), checksum] {
         out.extend_from_slice(&number.to_be_bytes());
     }
     out.extend_from_slice(text);
 }
 
 /// The lower 32 bits.
-fn low_half(number: u64) -> u32 {
+fn low_32_bits(number: u64) -> u32 {
     u32::try_from(number & 0xffff_ffff).unwrap_or(0)
 }
 
 /// The lower 16 bits.
-fn low_quarter(number: u64) -> u16 {
+fn low_16_bits(number: u64) -> u16 {
     u16::try_from(number & 0xffff).unwrap_or(0)
 }
 
@@ -440,5 +440,5 @@ fn folded(mut sum: u64) -> u16 {
     while sum >> 16 != 0 {
         sum = (sum & 0xffff) + (sum >> 16);
     }
-    !low_quarter(sum)
+    !low_16_bits(sum)
 }

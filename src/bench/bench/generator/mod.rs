@@ -31,9 +31,9 @@ pub(crate) const FILE_HEADER: [u8; 24] = [
 /// When the capture begins, in microseconds.
 const BEGIN: u64 = 1_700_000_000_000_000;
 /// Phones behind an office's address.
-const OFFICE: u64 = 50;
+const PHONES_PER_OFFICE: u64 = 50;
 /// Attackers from this number on stop after nine guesses.
-const NINES: u64 = 100_000;
+const FIRST_NINE_GUESS_ATTACKER: u64 = 100_000;
 
 /// Contents of the capture.
 #[derive(Debug, Clone, Copy)]
@@ -175,7 +175,7 @@ pub(crate) struct Generator {
     random: Random,
     queue: BinaryHeap<Reverse<QueueKey>>,
     /// The number of positions assigned so far.
-    places: u64,
+    queued_count: u64,
     /// Records made so far.
     made: u64,
     attack_packets: u64,
@@ -195,7 +195,7 @@ impl Generator {
             settings,
             random: Random(settings.seed),
             queue: BinaryHeap::new(),
-            places: 0,
+            queued_count: 0,
             made: 0,
             attack_packets: 0,
             turn: 0,
@@ -279,18 +279,18 @@ impl Generator {
 
     fn phone_address(&self, phone: u64) -> u32 {
         let to_u32 = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
-        if phone < self.settings.offices * OFFICE {
-            0x0A02_0000 + 1 + to_u32(phone / OFFICE)
+        if phone < self.settings.offices * PHONES_PER_OFFICE {
+            0x0A02_0000 + 1 + to_u32(phone / PHONES_PER_OFFICE)
         } else {
             0x0A01_0000 + to_u32(phone / 250) * 256 + 1 + to_u32(phone % 250)
         }
     }
 
     fn push(&mut self, at: u64, due: Due) {
-        self.places += 1;
+        self.queued_count += 1;
         self.queue.push(Reverse(QueueKey {
             at,
-            number: self.places,
+            number: self.queued_count,
             due,
         }));
     }
@@ -316,7 +316,7 @@ impl Generator {
     fn attack(&mut self, position: u64) -> (u64, u32, Step) {
         let is_nine = self.random.below(400) == 0;
         if is_nine
-            && let Some((number, left)) = (NINES..)
+            && let Some((number, left)) = (FIRST_NINE_GUESS_ATTACKER..)
                 .zip(&mut self.nines_left)
                 .find(|(_, left)| **left > 0)
         {

@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 
 use super::message::agent;
-use super::{Due, Generator, NINES};
+use super::{Due, Generator, FIRST_NINE_GUESS_ATTACKER};
 
 /// The positions of a request and of its answer in the traffic.
 type Places = (u64, u64);
@@ -64,7 +64,7 @@ impl Source {
     pub(super) fn new(due: &Due, first: u64) -> Self {
         let kind = match (due.step.is_attack(), due.id % 10) {
             (false, _) => Kind::WrongPassword,
-            (true, _) if due.id >= NINES => Kind::Nine,
+            (true, _) if due.id >= FIRST_NINE_GUESS_ATTACKER => Kind::Nine,
             (true, 0..=3) => Kind::Brute,
             (true, 4..=6) => Kind::Enumeration,
             (true, 7 | 8) => Kind::Options,

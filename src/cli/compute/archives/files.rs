@@ -12,13 +12,13 @@ use super::script::{self, quoted};
 
 /// A container has only the user and group ids below this number. The engine service gives files
 /// with higher ids to `nobody`.
-const IDS: u32 = 65_536;
+const CONTAINER_ID_LIMIT: u32 = 65_536;
 const NOBODY: u32 = 65_534;
 const SET_USER_ID: u32 = 0o4000;
 const SET_GROUP_ID: u32 = 0o2000;
 const BLOCK_BYTES: u64 = 512;
 /// Where the server keeps the originals of the files that were changed for a container.
-const SET_ASIDE: &str = "/var/lib/palisade/set-aside";
+const SET_ASIDE_FOLDER: &str = "/var/lib/palisade/set-aside";
 
 /// Which of a machine's files are listed. Everything that is not named here is copied.
 #[derive(Debug, Clone, Default)]
@@ -283,10 +283,10 @@ impl Files {
 
     /// Gives the entries the owners that their copies have, so that they do not look changed.
     fn map_owners(&mut self) {
-        let container_id = |id| if id < IDS { id } else { NOBODY };
+        let container_id = |id| if id < CONTAINER_ID_LIMIT { id } else { NOBODY };
         for (path, listed) in &mut self.listing.files {
             let (user, group) = listed.owner;
-            if user.max(group) >= IDS {
+            if user.max(group) >= CONTAINER_ID_LIMIT {
                 listed.owner = (container_id(user), container_id(group));
                 listed.mode &= !if listed.kind == 'd' {
                     SET_USER_ID
@@ -337,7 +337,7 @@ impl Files {
                 .chain(&self.unreadable)
                 .map(String::as_str),
         );
-        untouched_paths.extend([RECORD_FILE, INTERFACES_FILE, SET_ASIDE]);
+        untouched_paths.extend([RECORD_FILE, INTERFACES_FILE, SET_ASIDE_FOLDER]);
         let has_copies = |folder: &&str| below(&copy, relative(folder)).next().is_some();
         untouched_paths.extend(
             selection
@@ -366,7 +366,7 @@ impl Files {
         }
         let mut listing = self.listing.clone();
         for path in untouched_paths {
-            set_apart(relative(path), &mut listing, &mut copy);
+            exclude_from_both(relative(path), &mut listing, &mut copy);
         }
         let mut pass = listing.pass_to(&copy);
         // Send all hard links of a file together. One sent alone, as in a renamed folder, would
@@ -402,7 +402,7 @@ impl Files {
 
 /// Removes a path from both lists. The folders above it stay in the copy, even if the machine lacks
 /// them.
-fn set_apart(path: &[u8], listing: &mut Listing, copy: &mut Listing) {
+fn exclude_from_both(path: &[u8], listing: &mut Listing, copy: &mut Listing) {
     if copy.files.contains_key(path) {
         for folder in folders_of(path) {
             if let Some(copied) = copy.files.get(folder) {

@@ -30,7 +30,7 @@ pub(super) const START_TIME: Duration = Duration::from_secs(45);
 /// Replaces [`START_TIME`] for a machine whose ARP requests get no answer. Every trial of a server
 /// has ended by then.
 pub(super) const BLIND_TIME: Duration = Duration::from_secs(300);
-const BEAT_INTERVAL: Duration = Duration::from_millis(50);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the guard may be silent. The guard itself gives up after about as long without a
 /// heartbeat.
 const MAX_SILENCE: Duration = Duration::from_secs(20);
@@ -176,7 +176,7 @@ impl Guard {
         let mut status = status.lock().unwrap_or_else(PoisonError::into_inner);
         while status.state == state && status.at.elapsed() < max_silence && !is_given_up() {
             status = changed
-                .wait_timeout(status, BEAT_INTERVAL)
+                .wait_timeout(status, HEARTBEAT_INTERVAL)
                 .unwrap_or_else(PoisonError::into_inner)
                 .0;
         }
@@ -246,7 +246,7 @@ fn relay(
 ) -> io::Result<()> {
     let mut output = BufReader::new(output);
     loop {
-        let order = match commands.recv_timeout(BEAT_INTERVAL) {
+        let order = match commands.recv_timeout(HEARTBEAT_INTERVAL) {
             Ok(order) => order,
             Err(RecvTimeoutError::Timeout) => "beat",
             Err(RecvTimeoutError::Disconnected) => return Ok(()),

@@ -38,7 +38,7 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// The maximum number of errors from `tar` or `find` that are shown.
 const MAX_FAULTS: usize = 10;
 /// The harmless messages of `tar` and `find` about files that change while the machine runs.
-const HARMLESS: [&str; 5] = [
+const HARMLESS_MESSAGES: [&str; 5] = [
     "No such file or directory",
     "changed as we read it",
     "File removed before",
@@ -177,7 +177,7 @@ impl OldMachine {
     }
 
     /// Polls the machine's state; `None` if `ssh` cannot connect within a few seconds.
-    pub(super) fn look(&self) -> Option<State> {
+    pub(super) fn poll_state(&self) -> Option<State> {
         let script = format!(
             "{}\n[ -e {} ] && echo 'has guard'\ntrue",
             script::STATE,
@@ -279,7 +279,7 @@ impl ScriptExit {
         let mut faults = Vec::from_iter(self.errors.lines().filter(is_of_tool));
         let is_done = self.code == Some(0) || (self.code == Some(1) && !faults.is_empty());
         faults.retain(|line| {
-            !HARMLESS.iter().any(|message| line.contains(message)) && !is_explained(line)
+            !HARMLESS_MESSAGES.iter().any(|message| line.contains(message)) && !is_explained(line)
         });
         if faults.is_empty() && is_done {
             return Ok(());

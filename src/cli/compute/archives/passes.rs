@@ -34,7 +34,7 @@ use crate::{Failure, Host, block_on, checked};
 const MEMORY_STEP: u64 = 256 << 20;
 /// The maximum memory that a server inherits from its old machine, since a container may report all
 /// the memory of its host.
-const MOST_MEMORY: u64 = 4 << 30;
+const MAX_INHERITED_MEMORY: u64 = 4 << 30;
 /// The approximate overhead of each entry in a tar archive.
 const ENTRY_BYTES: u64 = 1_800;
 
@@ -187,7 +187,7 @@ pub(super) fn first_over_ssh(
         mac: former_address.and(facts.mac).map(|mac| mac.to_string()),
         memory_bytes: facts
             .memory_bytes
-            .map(|bytes| bytes.min(MOST_MEMORY).next_multiple_of(MEMORY_STEP)),
+            .map(|bytes| bytes.min(MAX_INHERITED_MEMORY).next_multiple_of(MEMORY_STEP)),
         check: facts
             .sip
             .filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT))
@@ -242,7 +242,7 @@ pub(super) fn finish_first(
     let name = plain(&server.name);
     if let Some(task) = &moved.test_boot {
         let task = tasks::wait_until_task_ends(&arguments.host, task)?;
-        switch::print_test_boot_result(&task);
+        switch::print_restore_test_result(&task);
         if serves_sip && task.answers_sip != Some(true) {
             println!("attention: {}", advice_for_silent_copy(&name));
             return Ok(());

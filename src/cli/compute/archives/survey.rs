@@ -16,7 +16,7 @@ use crate::print::{counted, plain};
 use crate::{Failure, output};
 
 /// The oldest usable version of systemd. Older ones hang on a host that has only cgroup v2.
-const FIRST_SYSTEMD: u32 = 232;
+const MIN_SYSTEMD_VERSION: u32 = 232;
 /// The time that a host needs to write one entry, besides its data.
 const SECONDS_FOR_ENTRY: f64 = 0.000_15;
 /// The maximum number of file systems that are printed, and of paths in one sentence.
@@ -85,7 +85,7 @@ impl Survey {
         }
         if let Some(version) = facts
             .systemd_version
-            .filter(|version| *version < FIRST_SYSTEMD)
+            .filter(|version| *version < MIN_SYSTEMD_VERSION)
         {
             let list = if has_cgroup_v1 == Some(false) {
                 &mut survey.refusals
@@ -93,7 +93,7 @@ impl Survey {
                 &mut survey.warnings
             };
             list.push(format!(
-                "its systemd {version} does not start on a host with cgroup v2; upgrade it to {FIRST_SYSTEMD} or \
+                "its systemd {version} does not start on a host with cgroup v2; upgrade it to {MIN_SYSTEMD_VERSION} or \
                  newer, or {TAKE_A_VM}"
             ));
         }
@@ -119,7 +119,7 @@ impl Survey {
             ));
         }
         if !facts.devices.is_empty() {
-            let devices = some_of(&facts.devices);
+            let devices = list_first_few(&facts.devices);
             self.warnings.push(format!(
                 "a container has no {devices}; if the PBX needs that, {TAKE_A_VM}"
             ));
@@ -149,7 +149,7 @@ impl Survey {
             let advice = "`palisade server address add` gives it further ones";
             self.warnings.push(format!(
                 "the server does not get {}; {advice}",
-                some_of(&lost)
+                list_first_few(&lost)
             ));
         }
     }
@@ -160,7 +160,7 @@ impl Survey {
         self.stopped_units = order.waves.concat();
         let scopes = facts.units.scopes();
         if !scopes.is_empty() {
-            let names = some_of(&scopes);
+            let names = list_first_few(&scopes);
             self.warnings.push(format!(
                 "the switch does not stop {names}, since systemd could not start that again"
             ));
@@ -210,7 +210,7 @@ impl Survey {
             ));
         }
         if !files.foreign.is_empty() {
-            let paths = some_of(&files.foreign);
+            let paths = list_first_few(&files.foreign);
             self.warnings.push(format!(
                 "an owner or a group above 65535 becomes nobody: {paths}"
             ));
@@ -339,7 +339,7 @@ impl Survey {
         lines.extend(
             by_reason
                 .iter()
-                .map(|(reason, paths)| format!("  {}: {reason}", some_of(paths))),
+                .map(|(reason, paths)| format!("  {}: {reason}", list_first_few(paths))),
         );
         let removed = Vec::from_iter(
             self.removed
@@ -380,11 +380,11 @@ pub(super) fn removals_text(removals: &[(String, u64)]) -> Option<String> {
     folder_totals.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
     let total = folder_totals.iter().map(|(count, _)| count).sum();
     let names = Vec::from_iter(folder_totals.into_iter().map(|(_, text)| text));
-    (total > 0).then(|| format!("{} ({})", counted(total, "file", "files"), some_of(&names)))
+    (total > 0).then(|| format!("{} ({})", counted(total, "file", "files"), list_first_few(&names)))
 }
 
 /// The first few of a list, and how many follow.
-fn some_of<T: std::fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
+fn list_first_few<T: std::fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
     let mut items = items.into_iter();
     let first =
         Vec::from_iter(items.by_ref().take(MAX_NAMES).map(|name| name.to_string())).join(", ");

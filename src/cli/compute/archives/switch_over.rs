@@ -36,8 +36,8 @@ use crate::{Failure, Host, output};
 const TEST_LABEL: &str = "before-switch";
 /// The base time that a server gets for its first answer. Three times the duration of its restore
 /// test is added.
-const LEAST_BOOT_TIME: Duration = Duration::from_secs(30);
-const MOST_BOOT_TIME: Duration = Duration::from_secs(120);
+const MIN_BOOT_TIME: Duration = Duration::from_secs(30);
+const MAX_BOOT_TIME: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// An old machine notices within this time that its server is on the network. After that, it
 /// returns to service sooner if the trial fails.
@@ -70,7 +70,7 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
         server,
         source,
     };
-    switch.bring_changes(None)?;
+    switch.copy_changes(None)?;
     listen_for_signals()?;
     switch.print_recovery_advice();
     let guard = switch
@@ -102,7 +102,7 @@ pub(super) fn resume(arguments: &Import, server: &Server, old: &OldMachine) -> R
     let advice = format!(
         "run `palisade server stop {name}`, after which a waiting old machine serves again"
     );
-    let boot_limit = is_checked(server).then_some(MOST_BOOT_TIME);
+    let boot_limit = is_checked(server).then_some(MAX_BOOT_TIME);
     await_trial_verdict(host, server, Trial::new(boot_limit, true))
         .map_err(|reason| anyhow!("{reason}; {advice}"))?;
     let has_signalled = placement::addresses_of(server)
@@ -189,9 +189,9 @@ fn test_copy(
     if task.answers_sip != Some(true) {
         return Err(Failure::Refused(advice));
     }
-    switch::print_test_boot_result(&task);
-    Ok(Some(MOST_BOOT_TIME.min(
-        LEAST_BOOT_TIME + 3 * Duration::from_millis(task.duration_ms),
+    switch::print_restore_test_result(&task);
+    Ok(Some(MAX_BOOT_TIME.min(
+        MIN_BOOT_TIME + 3 * Duration::from_millis(task.duration_ms),
     )))
 }
 
@@ -220,7 +220,7 @@ impl Switch<'_> {
 
     /// Makes a pass with the machine's changes. `closed_port` is a port on which nothing may listen
     /// any more.
-    fn bring_changes(&self, closed_port: Option<u16>) -> Result<(), Failure> {
+    fn copy_changes(&self, closed_port: Option<u16>) -> Result<(), Failure> {
         let (files, changes) = self.source.compare(self.host, &self.server.name)?;
         let old = self.old();
         if let Some(port) = closed_port.filter(|port| files.state.listens_on(*port)) {
@@ -259,7 +259,7 @@ impl Switch<'_> {
         require_no_signal()?;
         stopped.map_err(|reason| format!("{}: {reason}", self.old()))?;
         say(&format!("stopped the services of {}", self.old()));
-        let copy_result = self.bring_changes(facts.sip.map(|sip| sip.port()));
+        let copy_result = self.copy_changes(facts.sip.map(|sip| sip.port()));
         require_no_signal()?;
         copy_result
             .map(|()| guard)
@@ -306,7 +306,7 @@ impl Switch<'_> {
 
     fn await_silence(&self) -> Result<(), Failure> {
         let began = Instant::now();
-        while self.source.old.look().is_some() {
+        while self.source.old.poll_state().is_some() {
             if began.elapsed() > MAX_MACHINE_TIME {
                 return Err(anyhow!(
                     "{} still answers a minute after it was told to switch off",
@@ -366,7 +366,7 @@ impl Switch<'_> {
         let port = self.source.facts.sip.map(|sip| sip.port());
         let began = Instant::now();
         while began.elapsed() < START_TIME + MAX_MACHINE_TIME {
-            let state = self.source.old.look().filter(|state| !state.has_guard);
+            let state = self.source.old.poll_state().filter(|state| !state.has_guard);
             if state.is_some_and(|state| port.is_none_or(|port| state.listens_on(port))) {
                 // Ctrl-C also ends ssh, and that may have been noticed first.
                 let reason = require_no_signal()
@@ -403,7 +403,7 @@ fn await_trial_verdict(host: &Host, server: &Server, mut trial: Trial) -> Result
         {
             require_no_signal()?;
         }
-        match trial.see(finding, began.elapsed()) {
+        match trial.record_finding(finding, began.elapsed()) {
             Some(Ok(())) if !is_interrupted() => return Ok(()),
             Some(Err(missing)) => {
                 return Err(format!(

@@ -68,7 +68,7 @@ impl Trial {
     }
 
     /// Records the latest finding, and returns the verdict once there is one.
-    pub(super) fn see(
+    pub(super) fn record_finding(
         &mut self,
         finding: Finding,
         waited: Duration,
@@ -159,7 +159,7 @@ mod tests {
         let verdict_at = |second| {
             Some((
                 second,
-                trial.see(found(second), Duration::from_secs(second))?,
+                trial.record_finding(found(second), Duration::from_secs(second))?,
             ))
         };
         (0..1_000).find_map(verdict_at).unwrap()

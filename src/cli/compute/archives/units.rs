@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The units that keep running until the machine is off: remote login, the network, the disks and
 /// the system below them. Names are compared without type and instance.
-const KEPT: &str = "ssh sshd dropbear dbus dbus-broker polkit getty serial-getty console-getty container-getty \
+const KEPT_UNITS: &str = "ssh sshd dropbear dbus dbus-broker polkit getty serial-getty console-getty container-getty \
                     networking network ifup NetworkManager dhcpcd dhclient wpa_supplicant firewalld auditd \
                     openvpn openvpn-client openvpn-server strongswan strongswan-starter ipsec tailscaled zerotier-one \
                     qemu-guest-agent sssd nslcd winbind iscsid multipathd mdmonitor dm-event rpcbind rpc-statd";
 /// The name prefixes of further units that keep running.
-const KEPT_FAMILIES: [&str; 4] = ["systemd-", "sshd-", "sssd-", "lvm2-"];
+const KEPT_UNIT_PREFIXES: [&str; 4] = ["systemd-", "sshd-", "sssd-", "lvm2-"];
 /// The database units. They are stopped last, since other units seldom declare that they need them.
 const DATABASES: [&str; 7] = [
     "mariadb",
@@ -242,8 +242,8 @@ impl Unit {
 }
 
 fn is_kept(name: &str) -> bool {
-    KEPT.split_whitespace().any(|kept| kept == stem(name))
-        || KEPT_FAMILIES.iter().any(|start| name.starts_with(start))
+    KEPT_UNITS.split_whitespace().any(|kept| kept == stem(name))
+        || KEPT_UNIT_PREFIXES.iter().any(|start| name.starts_with(start))
 }
 
 /// A unit's name without its type and its instance.

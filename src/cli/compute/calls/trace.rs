@@ -22,11 +22,11 @@ use crate::requests::{block_on, checked, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
-const ASK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A message may reach the store this much later than a newer one, so each poll overlaps the last.
 const OVERLAP_MICROS: u64 = 10_000_000;
 /// The number of characters between two vertical lines of the ladder diagram.
-const RUNG: usize = 34;
+const COLUMN_WIDTH: usize = 34;
 
 const STREAM_TABLE: Table<AudioStream, 9> = Table {
     headings: [
@@ -150,7 +150,7 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
         if let Some(path) = &options.pcap
             && (previous_trace.is_none() || !new_messages.is_empty())
         {
-            save(host, &query, path)?;
+            save_capture(host, &query, path)?;
         }
         if previous_trace
             .as_ref()
@@ -179,7 +179,7 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
             newest.micros.saturating_sub(OVERLAP_MICROS)
         });
         previous_trace = Some(trace);
-        std::thread::sleep(ASK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     };
     if is_text && ladder.day.is_empty() {
         println!("no message was found");
@@ -190,7 +190,7 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
     Ok(())
 }
 
-fn save(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
+fn save_capture(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
     let client = host.client()?;
     let mut bytes = Vec::new();
     checked(block_on(
@@ -253,20 +253,20 @@ impl Ladder {
             };
             println!(
                 "{}",
-                plain(format!("{day:<14}{left:<RUNG$} {system:<RUNG$} {right}").trim_end())
+                plain(format!("{day:<14}{left:<COLUMN_WIDTH$} {system:<COLUMN_WIDTH$} {right}").trim_end())
             );
         }
-        let label = format!(" {:.1$} ", plain(&message.label), RUNG - 5);
+        let label = format!(" {:.1$} ", plain(&message.label), COLUMN_WIDTH - 5);
         let arrow = if message.inbound == is_right {
-            format!("<{label:-^0$}", RUNG - 1)
+            format!("<{label:-^0$}", COLUMN_WIDTH - 1)
         } else {
-            format!("{label:-^0$}>", RUNG - 1)
+            format!("{label:-^0$}>", COLUMN_WIDTH - 1)
         };
         let time = plain(message.at.0.get(11..23).unwrap_or_default());
         match (is_right, self.peers[1].is_empty()) {
-            (true, _) => println!("{time:<14}|{:RUNG$}|{arrow}|", ""),
+            (true, _) => println!("{time:<14}|{:COLUMN_WIDTH$}|{arrow}|", ""),
             (false, true) => println!("{time:<14}|{arrow}|"),
-            (false, false) => println!("{time:<14}|{arrow}|{:RUNG$}|", ""),
+            (false, false) => println!("{time:<14}|{arrow}|{:COLUMN_WIDTH$}|", ""),
         }
         if is_full {
             for line in message.text.lines() {

@@ -31,14 +31,14 @@ pub(crate) fn take_password(variables: &mut BTreeMap<String, String>) -> Option<
 fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     let lines = text.lines().map(str::trim).zip(1..);
     let variables = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).map(|(line, number)| {
-        variable(line).ok_or_else(|| {
+        parse_line(line).ok_or_else(|| {
             format!("line {number} is not NAME=VALUE, as in AWS_ACCESS_KEY_ID=abc; quote a value that has a comment behind it, and give a key file as one line, from `base64 -w0 FILE`")
         })
     });
     variables.collect()
 }
 
-fn variable(line: &str) -> Option<(String, String)> {
+fn parse_line(line: &str) -> Option<(String, String)> {
     let (name, value) = line
         .strip_prefix("export ")
         .unwrap_or(line)

@@ -36,7 +36,7 @@ const SITE_TABLE: Table<Site, 8> = Table {
                 .as_ref()
                 .map(format_time)
                 .unwrap_or_default(),
-            format_use(site.used_bytes, site.quota_bytes),
+            format_space_used(site.used_bytes, site.quota_bytes),
         ]
     },
     empty: "no sites; run `palisade site invite NAME` at the cluster that is to keep the replicas",
@@ -102,7 +102,7 @@ const POINT_TABLE: Table<SitePoint, 7> = Table {
 };
 
 /// The space that a source's replicas take; empty if that is unknown.
-pub(super) fn format_use(used: Option<u64>, quota: Option<u64>) -> String {
+pub(super) fn format_space_used(used: Option<u64>, quota: Option<u64>) -> String {
     let quota_suffix = quota
         .map(|quota| format!(" of {}", format_bytes(quota)))
         .unwrap_or_default();
@@ -110,7 +110,7 @@ pub(super) fn format_use(used: Option<u64>, quota: Option<u64>) -> String {
         .unwrap_or_default()
 }
 
-pub(super) fn format_keeps(site: &Site) -> String {
+pub(super) fn format_retention(site: &Site) -> String {
     let days = site
         .keep_days
         .map(|days| counted(days.into(), "day", "days"));
@@ -155,8 +155,8 @@ pub(super) fn print_site(site: &Site) {
             text_or_empty(site.host.as_ref().map(|host| &host.name)),
         ),
         ("customer", text_or_empty(site.customer.as_ref())),
-        ("used", format_use(site.used_bytes, site.quota_bytes)),
-        ("keeps", format_keeps(site)),
+        ("used", format_space_used(site.used_bytes, site.quota_bytes)),
+        ("keeps", format_retention(site)),
         ("networks", plain(&mapped.collect::<Vec<_>>().join(", "))),
     ]);
     println!("");
@@ -254,7 +254,7 @@ fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Received<SitePoint>>, St
     let points = pages(|page| {
         let path = format!("{}/points?{page}", resource_path("sites", name));
         let WithItems::<SitePoint, SitePoints> { items, rest } = get(host, &path)?;
-        used.set(format_use(Some(rest.used_bytes), rest.quota_bytes));
+        used.set(format_space_used(Some(rest.used_bytes), rest.quota_bytes));
         Ok(List {
             items,
             total: rest.total,

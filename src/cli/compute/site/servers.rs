@@ -72,7 +72,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Drill(chosen) => {
             let started = chosen.start("drill", &chosen.form())?;
             chosen.follow("drill", &started, |task| {
-                switch::print_test_boot_result(task);
+                switch::print_restore_test_result(task);
                 Ok(())
             })
         }

@@ -25,7 +25,7 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     files
         .iter()
         .try_for_each(|(path, text)| check_not_generated(path, text))?;
-    machine::need("brctl", "bridge-utils")?;
+    machine::require_program("brctl", "bridge-utils")?;
     let flush = format!("ip address flush dev {name} scope global");
     Ok(Some(Change {
         tool: "ifupdown",

@@ -225,7 +225,7 @@ pub(super) fn table_that_names<'a>(ruleset: &'a str, device: &str) -> Option<&'a
 }
 
 /// Whether a rule of iptables names the device, also as `eth+`.
-pub(super) fn legacy_rule_names(rules: &str, device: &str) -> bool {
+pub(super) fn legacy_rule_mentions(rules: &str, device: &str) -> bool {
     let is_device = |name: &str| {
         name.strip_suffix('+')
             .map_or(name == device, |start| device.starts_with(start))
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn a_rule_of_iptables_names_a_device_whole_or_by_its_start() {
         let names = |rule| {
-            legacy_rule_names(
+            legacy_rule_mentions(
                 &format!("# -i eth0\n:INPUT DROP [0:0]\n-A INPUT {rule} -j ACCEPT"),
                 "eth0",
             )

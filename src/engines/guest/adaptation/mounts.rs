@@ -9,7 +9,7 @@ const FSTAB: &str = "etc/fstab";
 const CRYPTTAB: &str = "etc/crypttab";
 const UNIT_FOLDER: &str = "etc/systemd/system";
 /// Options that order a mount before the services, and let the boot continue if it fails.
-const HARMLESS: &str = "nofail,x-systemd.before=local-fs.target";
+const NOFAIL_OPTIONS: &str = "nofail,x-systemd.before=local-fs.target";
 /// The maximum number of folders of dependencies that are searched for the links to units.
 const MAX_DEPENDENCY_FOLDERS: usize = 256;
 
@@ -36,7 +36,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
                 .last()
                 .map_or("", |unit_setting| unit_setting.1)
         };
-        if !value("What").is_empty() && !is_possible(value("Type"), value("Options")) {
+        if !value("What").is_empty() && !is_mountable_in_container(value("Type"), value("Options")) {
             adaptation.set_aside(
                 &path,
                 &format!("a container cannot mount {}", value("What")),
@@ -61,7 +61,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     Ok(())
 }
 
-fn is_possible(kind: &str, options: &str) -> bool {
+fn is_mountable_in_container(kind: &str, options: &str) -> bool {
     kind == "tmpfs"
         || options
             .split(',')
@@ -76,14 +76,14 @@ fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<S
         let words = words_of(line);
         let [source, folder, kind, options] =
             [0, 1, 2, 3].map(|index| words.get(index).copied().unwrap_or_default());
-        let is_possible = is_possible(kind, options) && folder != "/";
+        let is_possible = is_mountable_in_container(kind, options) && folder != "/";
         if words.is_empty() || (is_possible && options.split(',').any(|option| option == "nofail"))
         {
             text.extend([line, "\n"]);
         } else if is_possible {
             let comma = if options.is_empty() { "" } else { "," };
             text.push_str(&format!(
-                "{source} {folder} {kind} {options}{comma}{HARMLESS} 0 0\n"
+                "{source} {folder} {kind} {options}{comma}{NOFAIL_OPTIONS} 0 0\n"
             ));
             changes.push(format!(
                 "a failed mount of {folder} no longer ends the boot"
@@ -119,7 +119,7 @@ mod tests {
         let (text, changes) = adapted_table(table, &|folder| folder == "/srv/a");
         let kept = Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty()));
         let wanted = ["tmpfs /var/cache tmpfs ", "/srv/b /b none bind,"]
-            .map(|start| format!("{start}{HARMLESS} 0 0"));
+            .map(|start| format!("{start}{NOFAIL_OPTIONS} 0 0"));
         assert_eq!(
             (kept, changes.len()),
             (Vec::from_iter(wanted.iter().map(String::as_str)), 6)

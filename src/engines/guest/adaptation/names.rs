@@ -34,7 +34,7 @@ struct Section {
 }
 
 /// Records the names of the NICs. Call it before their settings are set aside.
-pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
+pub(super) fn record_nic_names(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let files = adaptation.files;
     if files.entry(GUEST_FILE) == Entry::Missing {
         let mut lines = proxmox_lines(&files.read_text(PROXMOX_SETTINGS));

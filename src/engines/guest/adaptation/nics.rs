@@ -11,7 +11,7 @@ use super::{Adaptation, ConfigFiles, commented, unit_settings, words_of};
 pub(super) const INTERFACES: &str = "etc/network/interfaces";
 const PACKAGED_RULES: [&str; 2] = ["usr/lib/udev/rules.d", "lib/udev/rules.d"];
 /// The name prefixes of virtual interfaces, which need no hardware and so work in a container.
-const VIRTUAL: [&str; 6] = ["tun", "tap", "wg", "dummy", "gre", "ppp"];
+const VIRTUAL_PREFIXES: [&str; 6] = ["tun", "tap", "wg", "dummy", "gre", "ppp"];
 /// The options of ifupdown that run a command.
 const COMMANDS: [&str; 6] = ["pre-up", "up", "post-up", "pre-down", "down", "post-down"];
 /// The maximum number of name servers and search domains that a resolver uses.
@@ -189,7 +189,7 @@ fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
     let name = name.split('=').next().unwrap_or_default();
     // ifdown would take such a NIC for a VLAN of its own, and delete it.
     let is_like_vlan = name.contains('.') || name.starts_with("vlan");
-    if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|prefix| name.starts_with(prefix))
+    if name.split(':').next() == Some("lo") || VIRTUAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
     {
         Treatment::Kept
     } else if (primary == Some(name) && !is_like_vlan)

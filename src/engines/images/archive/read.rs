@@ -13,7 +13,7 @@ use crate::context::CallContext;
 use crate::images::compression::Decoder;
 use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
 use crate::images::tar::{EndProof, Entry, Kind, Reader, bad_data};
-use crate::images::{SpaceGuard, close_volume, finish_volume, image_problem};
+use crate::images::{SpaceGuard, restrict_volume_to_root, finish_volume, image_problem};
 use crate::problem::{IoContext, invalid};
 use crate::qemu::convert;
 use crate::stores::{DISK, RAW_DISK};
@@ -26,7 +26,7 @@ const SUBJECT: &str = "the archive";
 const MAX_RECORD_BYTES: u64 = 1 << 20;
 /// The maximum size of a file of a machine: the size of the largest pool.
 const MAX_DISK_BYTES: u64 = 1 << 46;
-const REPACK: &str =
+const REPACK_ADVICE: &str =
     "pack it as in `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`";
 
 /// An archive whose manifest was read.
@@ -82,7 +82,7 @@ impl<'a> Incoming<'a> {
         disk_bytes: Option<u64>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        close_volume(draft)?;
+        restrict_volume_to_root(draft)?;
         let is_container = self.manifest.engine == EngineKind::Lxc;
         let root = if is_container {
             Root::create(&draft.join(ROOTFS))
@@ -109,7 +109,7 @@ impl<'a> Incoming<'a> {
         }
         if !has_root_files || !draft.join(launch::FILE).exists() {
             return Err(invalid(format!(
-                "the archive lacks launch.json or the files in rootfs; {REPACK}"
+                "the archive lacks launch.json or the files in rootfs; {REPACK_ADVICE}"
             )));
         }
         let launch = fs::read(draft.join(launch::FILE)).failed_to("read launch.json")?;
@@ -206,7 +206,7 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
     }
     if !first.is_some_and(|entry| is_named(&entry, Manifest::FILE)) {
         return Err(invalid(format!(
-            "the archive does not begin with manifest.json; {REPACK}"
+            "the archive does not begin with manifest.json; {REPACK_ADVICE}"
         )));
     }
     let mut bytes = Vec::new();

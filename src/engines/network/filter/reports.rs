@@ -13,12 +13,12 @@ use super::settings::{FilteredNic, Settings};
 use crate::network::nftables;
 
 /// The NICs whose filters have caught a packet. This set saves reading the sets of all other NICs.
-pub(crate) struct Noticed<'a> {
+pub(crate) struct NicsWithCaughtPackets<'a> {
     table: &'a str,
     keys: BTreeSet<u32>,
 }
 
-impl<'a> Noticed<'a> {
+impl<'a> NicsWithCaughtPackets<'a> {
     pub(crate) fn read(table: &'a Table) -> io::Result<Self> {
         let keys = nftables::elements(&table.name, "noticed")?;
         Ok(Self {

@@ -141,8 +141,8 @@ impl PortRules {
             ("$KEY", id.key().to_string()),
             ("$TO_TRUNKS", to_trunks.to_owned()),
         ];
-        placeholders.extend(source_words(nic, settings));
-        placeholders.extend(access_words(settings.mode, access));
+        placeholders.extend(source_placeholders(nic, settings));
+        placeholders.extend(access_placeholders(settings.mode, access));
         let build = |inbound: Additions, fallback: Option<Box<Self>>| {
             let received = received_chain(nic, settings, access, &inbound);
             let received = if table.has_egress { received } else { None };
@@ -235,7 +235,7 @@ fn received_chain(
         format!("ip saddr {SOURCES_V4} {own_link} accept"),
         format!("ip6 saddr {SOURCES_V6} {own_link} accept"),
     ];
-    if let Some(judgement) = inbound.judgement {
+    if let Some(judgement) = inbound.last_rule {
         // The host's own health checks may reach every port, and must not be recorded as refused
         // clients.
         rules.extend(checks.iter().map(String::as_str));
@@ -316,7 +316,7 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
 fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
     let mut lines = vec![format!(
         "set noticed {{ type mark; {} }}",
-        timed((MAX_NOTICED_NICS, REPORTED_FOR))
+        timed_set_properties((MAX_NOTICED_NICS, REPORTED_FOR))
     )];
     for ((name, kind), elements) in SHARED_SETS.iter().zip(elements) {
         let elements = elements
@@ -329,7 +329,7 @@ fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
 }
 
 /// The template's placeholders and values for what the NIC may send.
-fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, String)> {
+fn source_placeholders(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, String)> {
     let sources = settings.sources(nic);
     let sources_of = |family: Family| sources.iter().filter(move |range| family.has(**range));
     let raw_range =
@@ -368,7 +368,7 @@ fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, St
 }
 
 /// The template's placeholders and values for what the NIC may reach.
-fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, String)> {
+fn access_placeholders(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, String)> {
     let to_closed = Family::BOTH
         .into_iter()
         .filter_map(|family| family.closed("daddr", access));
@@ -417,12 +417,12 @@ fn fill(
             .enumerate()
             .map(|(index, (placeholder, _))| (*placeholder, index.to_string())),
     );
-    placeholders.extend(inbound::fixed_words());
+    placeholders.extend(inbound::fixed_placeholders());
     placeholders.extend([
-        ("$REPORT_SET", timed((PacketsFiltered::MAX, REPORTED_FOR))),
-        ("$CALLER_SET", timed(CALLERS)),
-        ("$FLOW_SET", timed(FLOWS)),
-        ("$DIALOG_SET", timed(DIALOGS)),
+        ("$REPORT_SET", timed_set_properties((PacketsFiltered::MAX, REPORTED_FOR))),
+        ("$CALLER_SET", timed_set_properties(CALLERS)),
+        ("$FLOW_SET", timed_set_properties(FLOWS)),
+        ("$DIALOG_SET", timed_set_properties(DIALOGS)),
         ("$TABLE", table.to_owned()),
         ("$ID_", id.name("")),
     ]);
@@ -476,7 +476,7 @@ fn for_each(verbs: &[&str], table: &str, chains: &[String]) -> String {
 }
 
 /// The properties of a bounded set that packets fill.
-fn timed(limits: SetLimits<'_>) -> String {
+fn timed_set_properties(limits: SetLimits<'_>) -> String {
     let (size, timeout) = limits;
     format!("size {size}; flags dynamic,timeout; timeout {timeout}; gc-interval 1m;")
 }

@@ -106,7 +106,7 @@ impl Settings {
 
     /// Returns the settings for a running server whose definition has changed. A container keeps
     /// its old addresses until this is applied a second time.
-    pub(crate) fn following(&self, definition: &RunConfig) -> Self {
+    pub(crate) fn updated_for(&self, definition: &RunConfig) -> Self {
         let mut new = Self::of(definition);
         let other_nics = match definition.engine {
             EngineKind::Qemu => std::mem::replace(&mut new.nics, self.nics.clone()),

@@ -18,27 +18,27 @@ const TFTP: u16 = 69;
 const DAY_SECONDS: u32 = 86_400;
 
 /// A pair of sets, for IPv4 and IPv6.
-struct Record {
+struct VisitorSets {
     name: &'static str,
     capacity: usize,
     kept_seconds: u32,
     is_refused: bool,
 }
 
-const RECORDS: [Record; 3] = [
-    Record {
+const VISITOR_SETS: [VisitorSets; 3] = [
+    VisitorSets {
         name: "served",
         capacity: MAX_SERVED,
         kept_seconds: PortVisits::KEPT_SECONDS,
         is_refused: false,
     },
-    Record {
+    VisitorSets {
         name: "tftp",
         capacity: MAX_SERVED,
         kept_seconds: PortVisits::KEPT_SECONDS,
         is_refused: false,
     },
-    Record {
+    VisitorSets {
         name: "barred",
         capacity: MAX_BARRED,
         kept_seconds: BARRED_SECONDS,
@@ -68,7 +68,7 @@ pub(crate) fn read(
             .watched_seconds
             .min(age(BEGUN_DAYS * DAY_SECONDS, *expires_in));
         visits.is_partial |= note(PARTIAL).is_some();
-        for sets in &RECORDS {
+        for sets in &VISITOR_SETS {
             for version in [4, 6] {
                 let entries = elements(&format!("{}{version}", sets.name))?;
                 visits.is_partial |= sets.capacity <= entries.len();
@@ -88,11 +88,11 @@ pub(crate) fn read(
     Ok(Some(visits))
 }
 
-impl Record {
+impl VisitorSets {
     fn visit(&self, key: &[u8], expires_in: Duration) -> Option<PortVisit> {
         let (from, is_udp, port) = match address(key) {
             Some(from) => (from, true, TFTP),
-            None => parts_of(key)?,
+            None => parse_key(key)?,
         };
         let seconds_ago = age(self.kept_seconds, expires_in);
         Some(PortVisit {
@@ -106,7 +106,7 @@ impl Record {
 }
 
 /// A key is an address, a protocol and a port. The kernel pads each to four bytes.
-fn parts_of(key: &[u8]) -> Option<(IpAddr, bool, u16)> {
+fn parse_key(key: &[u8]) -> Option<(IpAddr, bool, u16)> {
     let (from, &[protocol, _, _, _, high, low, _, _]) = key.split_last_chunk::<8>()?;
     Some((
         address(from)?,

@@ -64,14 +64,14 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
             "$OPEN_PRIVATE",
             openings(family, guard, ReachRule::leads_to_others),
         ),
-        ("$NOTE_HOSTS", notes("dropped_hosts")),
-        ("$NOTE_PRIVATE", notes("dropped_private")),
+        ("$NOTE_HOSTS", recording_rules("dropped_hosts")),
+        ("$NOTE_PRIVATE", recording_rules("dropped_private")),
         (
             "$BY_MAC",
             if is_ipv4 {
                 String::new()
             } else {
-                by_mac(guard)
+                mac_rule(guard)
             },
         ),
         (
@@ -171,7 +171,7 @@ fn sources(network: &GuardedNetwork, guard: &Guard) -> Vec<IpNet> {
 
 /// The rule that identifies a guest by its MAC address, in networks where it may derive its IP
 /// address from it.
-fn by_mac(guard: &Guard) -> String {
+fn mac_rule(guard: &Guard) -> String {
     let networks = guard
         .networks
         .iter()
@@ -245,7 +245,7 @@ fn openings(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -
 
 /// The rules that record a packet in a set. A repeated packet does not count against its guest's
 /// rate limit.
-fn notes(set: &str) -> String {
+fn recording_rules(set: &str) -> String {
     let rules = |(test, port): (&str, &str)| {
         let key = format!("$IP saddr . $IP daddr . {port}");
         let note = format!("update @{set} {{ {key} }}");

@@ -25,7 +25,7 @@ const ROTATION_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 /// leaves it.
 const KEY_SLOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a kernel without WireGuard is tested again.
-const KERNEL_INTERVAL: Duration = Duration::from_secs(30);
+const KERNEL_TEST_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The state that survives a reboot, so that tunnels come back encrypted even without the cluster.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -110,7 +110,7 @@ impl Encryptor {
         }
         if !self
             .kernel
-            .is_some_and(|(has_wireguard, at)| has_wireguard || at.elapsed() < KERNEL_INTERVAL)
+            .is_some_and(|(has_wireguard, at)| has_wireguard || at.elapsed() < KERNEL_TEST_INTERVAL)
         {
             self.kernel = Some((wireguard::is_in_kernel(links), Instant::now()));
         }

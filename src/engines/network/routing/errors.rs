@@ -42,7 +42,7 @@ impl Sender {
         }
     }
 
-    fn quotes(self, protocol: Protocol, end: ForwardEnd) -> String {
+    fn quotation_match(self, protocol: Protocol, end: ForwardEnd) -> String {
         let (address, ports) = end;
         let (address_field, port_field) = self.fields();
         let protocol_number = if protocol == Protocol::Tcp { 6 } else { 17 };
@@ -54,7 +54,7 @@ impl Sender {
 
     /// The rule, without its verdict, that rewrites one end of a forward to the other in the quoted
     /// packet.
-    fn rewrites(self, forward: &Forward, from: ForwardEnd, to: ForwardEnd) -> String {
+    fn rewrite_rule(self, forward: &Forward, from: ForwardEnd, to: ForwardEnd) -> String {
         let (address_field, port_field) = self.fields();
         let port = if from.1 == to.1 {
             String::new()
@@ -64,7 +64,7 @@ impl Sender {
         let difference = difference((bits(from.0), from.1.first), (bits(to.0), to.1.first));
         format!(
             "{} {address_field} set {:#x} {port} {UNUSED} set {difference}",
-            self.quotes(forward.protocol, from),
+            self.quotation_match(forward.protocol, from),
             bits(to.0)
         )
     }
@@ -102,7 +102,7 @@ pub(super) fn inward(
     {
         let rules = chains.entry(outside.address).or_insert_with(|| {
             let accept_rule = |(protocol, port): &(Protocol, u16)| {
-                Sender::Outside.quotes(*protocol, (outside.address, PortRange::single(*port)))
+                Sender::Outside.quotation_match(*protocol, (outside.address, PortRange::single(*port)))
                     + " accept\n"
             };
             if *is_at_host {
@@ -112,7 +112,7 @@ pub(super) fn inward(
             }
         });
         rules.extend(outside.forwards.iter().map(|forward| {
-            let rule = Sender::Outside.rewrites(
+            let rule = Sender::Outside.rewrite_rule(
                 forward,
                 (outside.address, forward.ports),
                 (*address, forward.to_ports()),
@@ -133,7 +133,7 @@ pub(super) fn outward(
     }: &ForwardedServer,
 ) -> String {
     let rule = |forward: &Forward| {
-        let rule = Sender::Server.rewrites(
+        let rule = Sender::Server.rewrite_rule(
             forward,
             (*address, forward.to_ports()),
             (outside.address, forward.ports),
@@ -156,7 +156,7 @@ pub(super) fn untracked(
     let rule = |forward: &Forward| {
         format!(
             "ip protocol icmp {} notrack accept\n",
-            sender.quotes(forward.protocol, (*address, forward.to_ports()))
+            sender.quotation_match(forward.protocol, (*address, forward.to_ports()))
         )
     };
     outside.forwards.iter().map(rule).collect()

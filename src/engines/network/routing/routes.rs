@@ -15,9 +15,9 @@ use crate::network::{batch, ip, ports};
 use crate::problem::IoContext;
 
 /// The number of the routing table with the routes to servers, and the priority of its policy rule.
-const SERVERS: u32 = 7_101;
+const SERVER_TABLE: u32 = 7_101;
 /// The priority of the rules for servers that answer through another host.
-const EXITS: u32 = 7_102;
+const EXIT_PRIORITY: u32 = 7_102;
 /// The base number of the per-host routing tables. Adding a host's number gives the table whose
 /// default route leads to that host.
 const EXIT_TABLES: u32 = 710_000;
@@ -38,20 +38,20 @@ impl Routes {
             .map(|routing| to_servers(routing, underlay, links))
             .unwrap_or_default();
         let present = BTreeSet::from_iter(
-            netlink::destinations(SERVERS).failed_to("read the host's routes")?,
+            netlink::destinations(SERVER_TABLE).failed_to("read the host's routes")?,
         );
         let written = std::mem::take(&mut self.0);
         let changed = wanted
             .iter()
             .filter(|(to, route)| !present.contains(to) || written.get(to) != Some(route));
         let mut lines = Vec::from_iter(
-            changed.map(|(_, route)| format!("route replace {route} table {SERVERS}")),
+            changed.map(|(_, route)| format!("route replace {route} table {SERVER_TABLE}")),
         );
         lines.extend(
             present
                 .iter()
                 .filter(|to| !wanted.contains_key(to))
-                .map(|to| format!("route delete {to} table {SERVERS}")),
+                .map(|to| format!("route delete {to} table {SERVER_TABLE}")),
         );
         let has_family = |is_ipv4| {
             routing.is_some_and(|routing| {
@@ -63,7 +63,7 @@ impl Routes {
         };
         let [mut rules, rules_v6] = [true, false].map(|is_ipv4| {
             BTreeSet::from_iter(
-                has_family(is_ipv4).then(|| format!("{SERVERS} from all lookup {SERVERS}")),
+                has_family(is_ipv4).then(|| format!("{SERVER_TABLE} from all lookup {SERVER_TABLE}")),
             )
         });
         for server in routing
@@ -76,7 +76,7 @@ impl Routes {
                 "route replace default via {} dev {BETWEEN_HOSTS} table {table}",
                 tunnel_address(server.holder)
             ));
-            rules.insert(format!("{EXITS} from {} lookup {table}", server.address));
+            rules.insert(format!("{EXIT_PRIORITY} from {} lookup {table}", server.address));
         }
         let route_result = batch("ip", &lines).map(|()| self.0 = wanted);
         route_result
@@ -114,7 +114,7 @@ fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> 
     // The listing for IPv6 fails on a kernel without IPv6.
     let listing = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     let is_own = |line: &&str| {
-        [SERVERS, EXITS]
+        [SERVER_TABLE, EXIT_PRIORITY]
             .iter()
             .any(|priority| line.starts_with(&format!("{priority}:")))
             && line.contains(" lookup 71")

@@ -21,7 +21,7 @@ const MAX_DEVICES: usize = 255;
 /// The name prefixes of the devices that lead to guests, and so bring nothing from outside.
 const INNER_DEVICES: [&str; 6] = ["veth", "vps", "tap", "ask", "wake", "palisade"];
 /// The bit in the mark of a packet that must get its outside address back.
-const REWRITTEN: u32 = 0x0020_0000;
+const REWRITTEN_MARK: u32 = 0x0020_0000;
 
 /// The commands that remove the tables. Adding one first lets its deletion succeed.
 pub(super) fn removal(table: &str) -> String {
@@ -71,7 +71,7 @@ pub(super) fn script(
         "passed",
         routing.forwarded.iter().collect(),
     );
-    let held_servers = Vec::from_iter(routing.held());
+    let held_servers = Vec::from_iter(routing.servers_with_address_here());
     let error_chains = errors::inward(&held_servers, taken_ports, |address| {
         name("errors", address)
     });
@@ -86,7 +86,7 @@ pub(super) fn script(
         outside.into_iter(),
     );
     let placeholders = [
-        ("$EARLY", early(routing, links, taken_ports)),
+        ("$EARLY", ingress_rules(routing, links, taken_ports)),
         ("$SETS", sets(routing)),
         (
             "$CHAINS",
@@ -95,9 +95,9 @@ pub(super) fn script(
         (
             "$RESTORE",
             by_server(
-                &format!("meta mark & {REWRITTEN} != 0 ip daddr"),
+                &format!("meta mark & {REWRITTEN_MARK} != 0 ip daddr"),
                 "restore",
-                routing.held().collect(),
+                routing.servers_with_address_here().collect(),
             ),
         ),
         (
@@ -116,10 +116,10 @@ pub(super) fn script(
             by_server(
                 "iifgroup $GROUP ip saddr",
                 "answer",
-                routing.held().collect(),
+                routing.servers_with_address_here().collect(),
             ),
         ),
-        ("$LEAVING", leaving(routing)),
+        ("$LEAVING", outgoing_nat_rules(routing)),
         ("$IS_TUNNEL", is_tunnel()),
         ("$BETWEEN_HOSTS", BETWEEN_HOSTS.to_owned()),
         ("$TUNNELS", TUNNEL_GROUP.to_string()),
@@ -229,7 +229,7 @@ fn inward(routing: &Routing, taken_ports: &[(Protocol, u16)], then: &str) -> (St
         outside,
         is_at_host,
         ..
-    } in routing.held()
+    } in routing.servers_with_address_here()
     {
         for forward in &outside.forwards {
             let protocol = forward.protocol.name();
@@ -283,7 +283,7 @@ fn inward(routing: &Routing, taken_ports: &[(Protocol, u16)], then: &str) -> (St
 
 /// The rules that rewrite packets at the devices, before the firewall, so that the firewall sees
 /// the server's address and port.
-fn early(routing: &Routing, links: &[Link], taken_ports: &[(Protocol, u16)]) -> String {
+fn ingress_rules(routing: &Routing, links: &[Link], taken_ports: &[(Protocol, u16)]) -> String {
     let is_outer = |link: &&Link| {
         ![NetworkRouting::DEVICE_GROUP, TUNNEL_GROUP].contains(&link.group)
             && link.name != "lo"
@@ -306,7 +306,7 @@ fn early(routing: &Routing, links: &[Link], taken_ports: &[(Protocol, u16)]) -> 
     if names.is_empty() || chains.is_empty() {
         return String::new();
     }
-    let mark = format!("meta mark set meta mark | {REWRITTEN} accept");
+    let mark = format!("meta mark set meta mark | {REWRITTEN_MARK} accept");
     // Include the interface indices, so that the script changes when a device is recreated.
     format!(
         "chain rewritten {{\nip frag-off & 0x2000 != 0 {mark}\n$IS_TOO_LONG {mark}\nnotrack\n}}\n\
@@ -360,7 +360,7 @@ fn chains_of(server: &ForwardedServer) -> String {
         ),
         (
             "restore",
-            format!("meta mark set meta mark ^ {REWRITTEN}\n")
+            format!("meta mark set meta mark ^ {REWRITTEN_MARK}\n")
                 + &forward_rules(
                     "dport",
                     true,
@@ -382,7 +382,7 @@ fn tracked(routing: &Routing, taken_ports: &[(Protocol, u16)]) -> String {
     );
     for ForwardedServer {
         address, outside, ..
-    } in routing.held()
+    } in routing.servers_with_address_here()
     {
         for forward in outside
             .forwards
@@ -402,18 +402,18 @@ fn tracked(routing: &Routing, taken_ports: &[(Protocol, u16)]) -> String {
 
 /// The NAT rules for connections that servers open themselves. They use only ports that no forward
 /// has.
-fn leaving(routing: &Routing) -> String {
+fn outgoing_nat_rules(routing: &Routing) -> String {
     let mut text = String::new();
     for ForwardedServer {
         address, outside, ..
-    } in routing.held()
+    } in routing.servers_with_address_here()
     {
         let snat = format!("snat ip to {}", outside.address);
         text += &format!(
             "ip saddr {address} meta l4proto {{ tcp, udp }} {snat}:{NAT_PORTS}\nip saddr {address} {snat}\n"
         );
     }
-    if routing.held().any(|server| server.is_at_host) {
+    if routing.servers_with_address_here().any(|server| server.is_at_host) {
         text += &format!(
             "ip daddr != @masqueraded4 meta l4proto {{ tcp, udp }} masquerade to :{NAT_PORTS}\n"
         );

@@ -31,7 +31,7 @@ const MIN_MTU: u32 = 1_280;
 /// The bytes that VXLAN adds over IPv4, and over IPv6.
 const OVERHEAD: (u32, u32) = (50, 70);
 /// The MAC address of the forwarding entry that gets broadcasts, and frames for unknown addresses.
-pub(super) const FLOODED: &str = "00:00:00:00:00:00";
+pub(super) const FLOOD_MAC: &str = "00:00:00:00:00:00";
 pub(super) const DISCARD_PORT: u16 = 9;
 
 /// The network between the hosts.
@@ -130,7 +130,7 @@ impl Underlay {
             &CallContext::default(),
         )?;
         let peer_in = |line: &str| {
-            line.strip_prefix(FLOODED)?
+            line.strip_prefix(FLOOD_MAC)?
                 .split_whitespace()
                 .nth(1)?
                 .parse::<IpAddr>()
@@ -140,7 +140,7 @@ impl Underlay {
         let wanted_peers = BTreeSet::from_iter(self.peers.values().copied());
         let change = |peer| {
             format!(
-                "fdb {} {FLOODED} dev {name} dst {peer}",
+                "fdb {} {FLOOD_MAC} dev {name} dst {peer}",
                 if current_peers.contains(peer) {
                     "delete"
                 } else {
@@ -173,7 +173,7 @@ fn bridges_of<'a>(routing: &Routing, links: &'a [Link]) -> BTreeMap<u16, &'a Lin
 
 /// Sets the bridges' MTU, and gives them the gateway's MAC address, which the kernel announces to
 /// guests.
-pub(super) fn shape_bridges(
+pub(super) fn configure_bridges(
     routing: &Routing,
     underlay: &Underlay,
     links: &[Link],

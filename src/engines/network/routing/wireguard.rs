@@ -11,7 +11,7 @@ use log_format::event::{KeySlot, Mac, NetworkRouting, Problem, TunnelKey};
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
-use super::tunnels::{DISCARD_PORT, FLOODED, Underlay, VNI_PREFIX, set};
+use super::tunnels::{DISCARD_PORT, FLOOD_MAC, Underlay, VNI_PREFIX, set};
 use crate::context::CallContext;
 use crate::network::netlink::{self, Link};
 use crate::network::{batch, ip, ports};
@@ -27,13 +27,13 @@ const PADDING: u32 = 16;
 /// A device needs some address, or the reverse path filter drops all that it receives.
 const DEVICE_ADDRESS: &str = "169.254.1.3/32";
 /// The routing table that leads the tunnels' packets into their key slots.
-const KEY_SLOTS: u32 = 7_103;
+const KEY_SLOT_TABLE: u32 = 7_103;
 /// The routing table that fragments long packets before they are encrypted. The number is also the
 /// mark of the packets that it routes.
-const SPLIT: u32 = 7_104;
+const FRAGMENT_TABLE: u32 = 7_104;
 /// The base number of the routing tables for probes. Adding a key slot's number gives that key
 /// slot's table.
-const PROBES: u32 = 7_105;
+const PROBE_TABLES: u32 = 7_105;
 /// The priority of the first of the rules for these tables.
 const FIRST_RULE: u32 = 7_096;
 
@@ -169,12 +169,12 @@ impl Layout {
                 "$PROBES",
                 &format!(
                     "{}, {}",
-                    probe_number(KeySlot::Even),
-                    probe_number(KeySlot::Odd)
+                    probe_vni(KeySlot::Even),
+                    probe_vni(KeySlot::Odd)
                 ),
             )
             .replace("$LONGEST", &longest_packet(underlay).to_string())
-            .replace("$SPLIT", &SPLIT.to_string())
+            .replace("$SPLIT", &FRAGMENT_TABLE.to_string())
     }
 }
 
@@ -196,7 +196,7 @@ fn probe_device(key_slot: KeySlot) -> String {
 }
 
 /// The VNI of a key slot's probe device.
-fn probe_number(key_slot: KeySlot) -> u32 {
+fn probe_vni(key_slot: KeySlot) -> u32 {
     VNI_PREFIX << 16 | (0xfff0 + u32::from(number(key_slot)))
 }
 
@@ -380,7 +380,7 @@ fn provide_probe(
     // Fails if there is no such device.
     let _ = ip(&format!("link delete dev {name}"));
     let mac = probe_mac(underlay.host);
-    let vni = probe_number(key_slot);
+    let vni = probe_vni(key_slot);
     let local_option = underlay
         .local
         .map(|local| format!(" local {local}"))
@@ -402,7 +402,7 @@ fn provide_probe(
     let entries = |peer: &Peer| {
         let destination = format!("dev {name} dst {} via {}", peer.address, device(key_slot));
         [
-            format!("fdb append {FLOODED} {destination}"),
+            format!("fdb append {FLOOD_MAC} {destination}"),
             format!("fdb replace {} {destination}", probe_mac(peer.host)),
         ]
     };
@@ -428,7 +428,7 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
         format!(
             "route replace {default_route} dev {} table {}",
             device(key_slot),
-            PROBES + u32::from(number(key_slot))
+            PROBE_TABLES + u32::from(number(key_slot))
         )
     };
     let mut lines = Vec::from(KeySlot::ALL.map(probe_route));
@@ -437,7 +437,7 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
         .iter()
         .filter_map(|peer| Some((IpNet::from(peer.address), peer.key_slot?)));
     let wanted = BTreeMap::from_iter(wanted);
-    for (table, mtu_option) in [(SPLIT, mtu_option.as_str()), (KEY_SLOTS, "")] {
+    for (table, mtu_option) in [(FRAGMENT_TABLE, mtu_option.as_str()), (KEY_SLOT_TABLE, "")] {
         for (to, key_slot) in &wanted {
             lines.push(format!(
                 "route replace {to} dev {}{mtu_option} table {table}",
@@ -457,16 +457,16 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
     let probe_rule = |key_slot| {
         (
             format!("oif {}", device(key_slot)),
-            PROBES + u32::from(number(key_slot)),
+            PROBE_TABLES + u32::from(number(key_slot)),
         )
     };
     let rules = [
         probe_rule(KeySlot::Even),
         probe_rule(KeySlot::Odd),
-        (format!("iif lo fwmark {SPLIT}"), SPLIT),
+        (format!("iif lo fwmark {FRAGMENT_TABLE}"), FRAGMENT_TABLE),
         (
             format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT),
-            KEY_SLOTS,
+            KEY_SLOT_TABLE,
         ),
     ];
     // The listing for IPv6 fails on a kernel without IPv6.

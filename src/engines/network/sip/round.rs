@@ -145,11 +145,11 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
         if open_checks.is_empty() && !has_more {
             break;
         }
-        let mut sockets: Vec<_> = open_checks.iter().flat_map(ServerCheck::awaited).collect();
+        let mut sockets: Vec<_> = open_checks.iter().flat_map(ServerCheck::poll_fds).collect();
         let is_due = has_more
             || open_checks
                 .iter()
-                .any(|check| check.awaited().next().is_none());
+                .any(|check| check.poll_fds().next().is_none());
         let timeout =
             Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
         // An interrupted poll only leads to another pass of the loop.
@@ -159,11 +159,11 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
         open_checks.retain_mut(|check| {
             let ready_count = events
                 .by_ref()
-                .take(check.awaited().count())
+                .take(check.poll_fds().count())
                 .filter(|is_ready| *is_ready)
                 .count();
             check.advance(ready_count > 0);
-            check.awaited().next().is_some()
+            check.poll_fds().next().is_some()
         });
     }
     replies
@@ -200,7 +200,7 @@ impl<'a> ServerCheck<'a> {
     }
 
     /// The sockets that are waited for. The check is over once there are none.
-    fn awaited(&self) -> impl Iterator<Item = PollFd<'_>> {
+    fn poll_fds(&self) -> impl Iterator<Item = PollFd<'_>> {
         let nearby = if let Nearby::Open(exchange) = &self.nearby {
             Some(exchange)
         } else {
@@ -209,7 +209,7 @@ impl<'a> ServerCheck<'a> {
         self.outside
             .iter()
             .chain(nearby)
-            .flat_map(Exchange::awaited)
+            .flat_map(Exchange::poll_fds)
     }
 
     fn advance(&mut self, is_ready: bool) {
@@ -322,7 +322,7 @@ impl<'a> Exchange<'a> {
         if exchange.udp.is_none() {
             exchange.try_tcp()?;
         }
-        let is_open = exchange.awaited().next().is_some();
+        let is_open = exchange.poll_fds().next().is_some();
         Ok(is_open.then_some(exchange))
     }
 
@@ -360,7 +360,7 @@ impl<'a> Exchange<'a> {
             .map(|_| socket)
     }
 
-    fn awaited(&self) -> impl Iterator<Item = PollFd<'_>> {
+    fn poll_fds(&self) -> impl Iterator<Item = PollFd<'_>> {
         let tcp = match &self.tcp {
             Tcp::Connecting(socket) => Some(PollFd::new(socket, PollFlags::OUT)),
             Tcp::Reading(socket, _) => Some(PollFd::new(socket, PollFlags::IN)),
@@ -375,7 +375,7 @@ impl<'a> Exchange<'a> {
     /// Reads what has arrived, and sends any request that is due. Returns the result once it is
     /// final.
     fn advance(&mut self, is_ready: bool) -> io::Result<Option<HealthCheckResult>> {
-        if is_ready && (self.is_answered_over_udp() || self.is_answered_over_tcp()) {
+        if is_ready && (self.read_udp_answer() || self.read_tcp_answer()) {
             return Ok(Some(HealthCheckResult::Answered));
         }
         let waited = self.began.elapsed();
@@ -389,11 +389,11 @@ impl<'a> Exchange<'a> {
         if self.udp.is_none() || waited >= TCP_AFTER {
             self.try_tcp()?;
         }
-        Ok((self.awaited().count() == 0 || waited >= ANSWER_TIMEOUT)
+        Ok((self.poll_fds().count() == 0 || waited >= ANSWER_TIMEOUT)
             .then_some(HealthCheckResult::Silent))
     }
 
-    fn is_answered_over_udp(&mut self) -> bool {
+    fn read_udp_answer(&mut self) -> bool {
         let Some(socket) = &self.udp else {
             return false;
         };
@@ -410,7 +410,7 @@ impl<'a> Exchange<'a> {
         false
     }
 
-    fn is_answered_over_tcp(&mut self) -> bool {
+    fn read_tcp_answer(&mut self) -> bool {
         self.tcp = match std::mem::replace(&mut self.tcp, Tcp::Closed) {
             Tcp::Connecting(socket) if net::getpeername(&socket).is_ok() => self
                 .send(socket, "TCP")

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::run;
 use crate::engine::ServerDir;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
-use crate::qemu::agent::{Agent, decoded};
+use crate::qemu::agent::{Agent, decode_field};
 use crate::service::session::Session;
 
 /// The bytes of a file that one command of the agent carries.
@@ -58,7 +58,7 @@ impl<'a> Copy<'a> {
             path: &file.path,
         };
         let refusal = if file.is_archive { ":" } else { REFUSE_FOLDER };
-        copy.script(&format!(
+        copy.run_script(&format!(
             "{check}; {refusal}; mkdir -p /var/tmp; mkdir -m 700 \"$1\""
         ))
         .map(|()| copy)
@@ -69,7 +69,7 @@ impl<'a> Copy<'a> {
     }
 
     /// Runs a script with the copy's folder as `$1`, and the user's path as `$2`.
-    fn script(&self, text: &str) -> Result<(), Problem> {
+    fn run_script(&self, text: &str) -> Result<(), Problem> {
         let command_line = [
             "sh",
             "-ec",
@@ -134,13 +134,13 @@ pub(in crate::service) fn download(
     let copy = Copy::begin(server_dir, file, CHECK_SOURCE, session)?;
     session.accept()?;
     let path = if file.is_archive {
-        copy.script(PACK).map(|()| copy.data_file())?
+        copy.run_script(PACK).map(|()| copy.data_file())?
     } else {
         file.path.clone()
     };
     copy.with_file(&path, "rb", |handle| {
         loop {
-            let part = decoded(
+            let part = decode_field(
                 &copy.agent.execute(
                     "guest-file-read",
                     json!({"handle": handle, "count": PART_BYTES}),
@@ -185,5 +185,5 @@ pub(in crate::service) fn upload(
             }
         }
     })?;
-    copy.script(if file.is_archive { UNPACK } else { INSTALL })
+    copy.run_script(if file.is_archive { UNPACK } else { INSTALL })
 }

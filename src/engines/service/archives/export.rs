@@ -38,7 +38,7 @@ impl Service {
             return self.send_snapshot(pool, point, manifest, session);
         }
         let (point, _removal) = self.temporary_point(pool, manifest.id)?;
-        session.cancelling(|context| {
+        session.cancel_on_disconnect(|context| {
             self.take_temporary_snapshot(pool, manifest.id, point, context)
         })?;
         self.send_snapshot(pool, point, manifest, session)
@@ -109,7 +109,7 @@ impl Service {
                 if !layers::is_layered(folder) {
                     return self.send_archive(folder, manifest, session);
                 }
-                let copy = session.cancelling(|context| {
+                let copy = session.cancel_on_disconnect(|context| {
                     let copy = self
                         .temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
                     flatten(folder, copy.path(), context).map(|()| copy)
@@ -119,7 +119,7 @@ impl Service {
             // The draft shares the snapshot's data, and stays intact if the snapshot is deleted.
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => {
                 let copy = session
-                    .cancelling(|context| self.open_snapshot(pool, (server, point), context))?;
+                    .cancel_on_disconnect(|context| self.open_snapshot(pool, (server, point), context))?;
                 self.send_archive(copy.path(), manifest, session)
             }
         }

@@ -17,7 +17,7 @@ impl Service {
     pub(super) fn list_files(&self, server: ServerId, session: &Session) -> Result<(), Problem> {
         let (_, volume) = self.container_volume(server)?;
         session.accept()?;
-        session.cancelling(|context| passes::list(&volume, session, context))
+        session.cancel_on_disconnect(|context| passes::list(&volume, session, context))
     }
 
     pub(super) fn receive_pass(
@@ -35,7 +35,7 @@ impl Service {
             )),
             None => Ok(()),
         };
-        let arrival = session.cancelling(|context| {
+        let arrival = session.cancel_on_disconnect(|context| {
             session.accept()?;
             // The lock keeps snapshots from seeing a half-applied pass.
             let _volume_lock = self.locks.take(server, LockKind::Volume, context)?;

@@ -12,7 +12,7 @@ use crate::files::modified_at;
 use crate::guest::HOST_NAME_FILE;
 use crate::problem::invalid;
 use crate::service::Service;
-use crate::stores::{SharedPool, VolumeStore, manifests, parts_of};
+use crate::stores::{SharedPool, VolumeStore, manifests, split_image_pool};
 use crate::volume::ROOTFS;
 use crate::volume::root::Root;
 
@@ -28,7 +28,7 @@ impl Service {
         pool: &str,
         context: &CallContext,
     ) -> Result<Vec<StoredServer>, Problem> {
-        if let Some((shared, server)) = parts_of(pool) {
+        if let Some((shared, server)) = split_image_pool(pool) {
             return self
                 .stored_server_in_image(&*self.pools.shared(shared)?, server)
                 .map(Vec::from_iter);

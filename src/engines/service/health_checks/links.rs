@@ -82,7 +82,7 @@ impl Service {
         let server_dir = self.server_dirs.of(server);
         let main = guest(&server_dir)
             .and_then(|guest| guest.main_process())
-            .ok_or_else(has_ended)?;
+            .ok_or_else(not_running_problem)?;
         if nic.bridge.is_some() {
             self.require_lease(server)?;
         }
@@ -101,7 +101,7 @@ impl Service {
     /// while it runs.
     pub(super) fn forget_link_if_outdated(self: &Arc<Self>, server: ServerId) {
         let link = held(&self.private_links.0).get(&server).cloned();
-        let Some(link) = link.filter(|link| link.is_comparison_due()) else {
+        let Some(link) = link.filter(|link| link.claim_comparison()) else {
             return;
         };
         // If no thread starts, a later check compares the link.
@@ -198,11 +198,11 @@ impl Link {
     }
 
     fn make(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<LinkNamespace, Problem> {
-        let guest = guest(server_dir).ok_or_else(has_ended)?;
+        let guest = guest(server_dir).ok_or_else(not_running_problem)?;
         if self.key.is_isolated {
             // Outside a test boot, the server's port is among the host's own interfaces.
             if !is_test_boot(server_dir) {
-                return Err(has_ended());
+                return Err(not_running_problem());
             }
             return Ok(LinkNamespace {
                 network: Arc::new(guest.open_isolated_network(nic)?),
@@ -276,7 +276,7 @@ impl Link {
         matches!(self.made.get(), Some(Err(_))) && self.began.elapsed() >= RETRY_DELAY
     }
 
-    fn is_comparison_due(&self) -> bool {
+    fn claim_comparison(&self) -> bool {
         let mut compared_at = held(&self.compared_at);
         let is_due = compared_at.is_none_or(|at| at.elapsed() >= COMPARISON_INTERVAL);
         if is_due {
@@ -304,6 +304,6 @@ impl ServerPort {
     }
 }
 
-fn has_ended() -> Problem {
+fn not_running_problem() -> Problem {
     missing("the server does not run")
 }

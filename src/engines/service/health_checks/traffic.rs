@@ -92,17 +92,17 @@ impl Tally {
             } else {
                 Traffic::default()
             };
-            self.of_checks = each(
+            self.of_checks = combine_directions(
                 self.of_checks,
-                each(now, before, u64::saturating_sub),
+                combine_directions(now, before, u64::saturating_sub),
                 u64::saturating_add,
             );
             self.link = number;
-            self.of_link = each(now, before, u64::max);
+            self.of_link = combine_directions(now, before, u64::max);
         }
-        self.rest = each(
+        self.rest = combine_directions(
             self.rest,
-            each(port_traffic, self.of_checks, u64::saturating_sub),
+            combine_directions(port_traffic, self.of_checks, u64::saturating_sub),
             u64::max,
         );
         self
@@ -110,7 +110,7 @@ impl Tally {
 }
 
 /// Combines two counts in each direction.
-fn each(left: Traffic, right: Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
+fn combine_directions(left: Traffic, right: Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
     Traffic {
         received_bytes: combine(left.received_bytes, right.received_bytes),
         sent_bytes: combine(left.sent_bytes, right.sent_bytes),

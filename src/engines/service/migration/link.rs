@@ -58,7 +58,7 @@ pub(super) struct Link<'a> {
 /// Starts the threads that read from QEMU.
 pub(super) struct Pumps<'scope, 'env>(&'scope thread::Scope<'scope, 'env>, &'env Link<'env>);
 
-fn lost() -> Problem {
+fn link_lost_problem() -> Problem {
     Problem::new(
         ProblemCode::TargetUnreachable,
         "the connection between the two hosts has ended or stalled",
@@ -128,7 +128,7 @@ impl Link<'_> {
             ]
             .concat()
         };
-        self.session.send(Frame::Data(body)).map_err(|_| lost())
+        self.session.send(Frame::Data(body)).map_err(|_| link_lost_problem())
     }
 
     /// Waits for the next message, for as long as `check` allows.
@@ -140,7 +140,7 @@ impl Link<'_> {
             match held(&self.messages).recv_timeout(CHECK_INTERVAL) {
                 Ok(message) => return Ok(message),
                 Err(RecvTimeoutError::Timeout) => check()?,
-                Err(RecvTimeoutError::Disconnected) => return Err(lost()),
+                Err(RecvTimeoutError::Disconnected) => return Err(link_lost_problem()),
             }
         }
     }
@@ -160,7 +160,7 @@ impl Link<'_> {
     /// Fails if the link is lost.
     pub(super) fn check(&self) -> Result<(), Problem> {
         if self.is_lost.load(Ordering::SeqCst) {
-            Err(lost())
+            Err(link_lost_problem())
         } else {
             Ok(())
         }

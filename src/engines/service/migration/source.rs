@@ -19,7 +19,7 @@ use crate::records;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
 use crate::service::{Service, guest};
-use crate::stores::parts_of;
+use crate::stores::split_image_pool;
 
 impl Service {
     pub(super) fn send_machine(
@@ -27,7 +27,7 @@ impl Service {
         epoch_token: EpochToken,
         session: &Session,
     ) -> Result<(), Problem> {
-        let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
+        let lock = |kind| session.cancel_on_disconnect(|context| self.lock(epoch_token, kind, context));
         let _volume_lock = lock(LockKind::Volume)?;
         let _power_lock = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
@@ -71,7 +71,7 @@ impl Service {
 
 fn is_in_shared_pool(server_dir: &ServerDir) -> bool {
     hardware::started_with(server_dir)
-        .is_some_and(|definition| parts_of(&definition.pool).is_some())
+        .is_some_and(|definition| split_image_pool(&definition.pool).is_some())
 }
 
 fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {

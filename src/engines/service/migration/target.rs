@@ -20,7 +20,7 @@ use crate::records;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
 use crate::service::{Service, checks, guest, limits};
-use crate::stores::{DISK, parts_of};
+use crate::stores::{DISK, split_image_pool};
 
 /// The contents of a [`Mark`] file at the target: the move's epoch, and the pause in milliseconds.
 type Arrival = (Epoch, u32);
@@ -39,7 +39,7 @@ impl Service {
         if machine.definition.engine != EngineKind::Qemu {
             return Err(invalid("only a virtual machine can move live"));
         }
-        if !self.pools.is_shared(pool) && parts_of(pool).is_none() {
+        if !self.pools.is_shared(pool) && split_image_pool(pool).is_none() {
             self.store_for(&machine.definition)?
                 .capacity()?
                 .admit("the machine's disk", machine.data_bytes)?;
@@ -54,7 +54,7 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         checks::check_definition(definition)?;
-        let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
+        let lock = |kind| session.cancel_on_disconnect(|context| self.lock(epoch_token, kind, context));
         let _volume_lock = lock(LockKind::Volume)?;
         let _power_lock = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
@@ -95,7 +95,7 @@ impl Service {
             receive_files(link, folder, machine.data_bytes)?;
             image::make_disk(&folder.join(DISK), machine.disk_bytes, &context)
         };
-        let shared = parts_of(&definition.pool)
+        let shared = split_image_pool(&definition.pool)
             .map(|(pool, _)| self.pools.shared(pool))
             .transpose()?;
         let volume = if let Some(pool) = &shared {
@@ -113,7 +113,7 @@ impl Service {
         self.boot_with(epoch_token, &machine.definition, launch)?;
         self.take_over_deadlines(epoch_token.server);
         self.filters.follow(&server_dir, definition)?;
-        limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
+        limits::warn_on_failure(&server_dir, self.change_limits(&server_dir, definition));
         let (memory, qemu_memory) = UnixStream::pair().failed_to("make a socket")?;
         let mut side = Side::target(&server_dir)?;
         let (idle, _idle_peer) = UnixStream::pair().failed_to("make a socket")?;
@@ -190,7 +190,7 @@ impl Service {
         if let Some(pool) = self
             .epochs
             .pool_of(server_dir.server)
-            .filter(|pool| parts_of(pool).is_none())
+            .filter(|pool| split_image_pool(pool).is_none())
         {
             self.pools.get(&pool)?.wipe(server_dir.server)?;
         }

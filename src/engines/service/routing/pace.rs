@@ -7,7 +7,7 @@ use std::time::Duration;
 /// request.
 const SPACING: Duration = Duration::from_millis(250);
 /// The bounds of the pause after a failure, which is half as long as the hooks have been failing.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(180));
+const MIN_AND_MAX_PAUSE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(180));
 /// The longest pause before an address that has not been tried yet, since the failure may be
 /// specific to another address.
 const PAUSE_FOR_UNTRIED: Duration = Duration::from_secs(30);
@@ -33,7 +33,7 @@ impl Pace {
         let Some((first, last)) = self.failed else {
             return self.started_at.is_none_or(|at| at + SPACING <= now);
         };
-        let pause = (last.saturating_sub(first) / 2).clamp(PAUSES.0, PAUSES.1);
+        let pause = (last.saturating_sub(first) / 2).clamp(MIN_AND_MAX_PAUSE.0, MIN_AND_MAX_PAUSE.1);
         let pause = if is_untried {
             pause.min(PAUSE_FOR_UNTRIED)
         } else {

@@ -12,7 +12,7 @@ use crate::process::millis;
 
 const MAX_ENDINGS: usize = 10;
 /// A reboot from inside counts as an ending if it follows another one within this time.
-const REBOOT_LOOP: Duration = Duration::from_secs(30);
+const REBOOT_LOOP_WINDOW: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct History {
@@ -57,7 +57,7 @@ impl History {
     pub(super) fn reboot(&mut self, next: Run, last_output: Vec<String>) {
         if self
             .run
-            .is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP)
+            .is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP_WINDOW)
         {
             self.end(next.began, ExitCause::Reboot, last_output);
         }

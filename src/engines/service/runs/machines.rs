@@ -19,7 +19,7 @@ use crate::qemu::events::{Event, Events};
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// A reset this soon after the start of a run does not count as a reboot, since the firmware resets
 /// a machine one extra time.
-const SAME_RESET: Duration = Duration::from_secs(1);
+const FIRMWARE_RESET_WINDOW: Duration = Duration::from_secs(1);
 
 /// The thread that follows a machine. It ends with QEMU, and returns the cause and the last output.
 pub(super) type Follower = JoinHandle<(ExitCause, Vec<String>)>;
@@ -38,7 +38,7 @@ pub(super) fn follow(
         let has_events = events.is_ok();
         for event in events.into_iter().flatten() {
             match event {
-                Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(reported))),
+                Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(pause_reason))),
                 Event::Output(bytes) if bytes.is_empty() => {}
                 Event::Output(bytes) => {
                     // An error is ignored: a full disk costs only the log.
@@ -64,7 +64,7 @@ pub(super) fn follow(
         );
         while !guest.has_ended() {
             let pause = guest.state().pause;
-            edit(&|entry| entry.set_pause(pause.map(reported)));
+            edit(&|entry| entry.set_pause(pause.map(pause_reason)));
             thread::sleep(POLL_INTERVAL);
         }
         (cause, last_lines_of(&String::from_utf8_lossy(&console)))
@@ -77,7 +77,7 @@ fn reset(entry: &mut Entry, console: &[u8]) {
     if let Some(run) = entry
         .history
         .run
-        .filter(|run| run.began + SAME_RESET <= began)
+        .filter(|run| run.began + FIRMWARE_RESET_WINDOW <= began)
     {
         entry.history.reboot(
             Run { began, ..run },
@@ -87,7 +87,7 @@ fn reset(entry: &mut Entry, console: &[u8]) {
     }
 }
 
-const fn reported(pause: Pause) -> engine_protocol::PauseReason {
+const fn pause_reason(pause: Pause) -> engine_protocol::PauseReason {
     match pause {
         Pause::Write => engine_protocol::PauseReason::PoolFull,
         Pause::Other => engine_protocol::PauseReason::Other,

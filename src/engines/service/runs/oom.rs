@@ -22,7 +22,7 @@ const MAX_RECORDS: usize = 16_384;
 /// The kernel's limit for one record.
 const RECORD_BYTES: usize = 8_192;
 /// An OOM kill counts as the cause of an exit that follows within this time.
-const KILL_LASTS: Duration = Duration::from_secs(10);
+const KILL_EXIT_WINDOW: Duration = Duration::from_secs(10);
 const SIGKILL: i32 = 9;
 
 pub(super) struct OomKills {
@@ -116,7 +116,7 @@ impl OomKills {
         let is_kill = [ExitCause::Signal(SIGKILL), ExitCause::Exit(128 + SIGKILL)].contains(&cause);
         self.kills
             .iter()
-            .filter(|(at, _)| ended_at < *at + KILL_LASTS)
+            .filter(|(at, _)| ended_at < *at + KILL_EXIT_WINDOW)
             .any(|(_, victim)| match victim {
                 Victim::Process(killed) => *killed == pid,
                 Victim::InContainer(container) => is_kill && container.starts_with(name),

@@ -232,7 +232,7 @@ impl Quotas {
 impl Subvolumes {
     fn of(folder: PathBuf) -> Result<Self, Problem> {
         let top_id = subvolumes::describe(&folder)?.id;
-        let nested = subvolumes::below(&subvolumes::open(&folder)?, top_id)?;
+        let nested = subvolumes::descendants(&subvolumes::open(&folder)?, top_id)?;
         Ok(Self {
             folder,
             top_id,

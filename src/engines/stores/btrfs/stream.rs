@@ -56,7 +56,7 @@ pub(super) struct Chunk<'a> {
 /// callback.
 pub(super) struct ChunkReporter<'a, F> {
     out: &'a mut dyn Write,
-    seen: F,
+    on_chunk: F,
     /// The bytes until the next command's header.
     to_skip: usize,
     /// The bytes of the next command's header that have been written so far.
@@ -178,7 +178,7 @@ impl<'a, F: FnMut(Chunk<'_>)> ChunkReporter<'a, F> {
     pub(super) fn new(out: &'a mut dyn Write, seen: F) -> Self {
         Self {
             out,
-            seen,
+            on_chunk: seen,
             to_skip: STREAM_START.len(),
             head: Vec::new(),
         }
@@ -202,7 +202,7 @@ impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
                     .as_ref()
                     .and_then(|head| parse_chunk(head, rest))
                 {
-                    (self.seen)(chunk);
+                    (self.on_chunk)(chunk);
                 }
                 self.to_skip = parsed_head.map_or(usize::MAX, |head| head.length as usize);
                 self.head.clear();

@@ -41,7 +41,7 @@ pub(super) fn snapshot_writable(from: &Path, to: &Path) -> Result<(), Problem> {
 
 /// The subvolumes below the one with this id, each with the id of its parent. Parents come before
 /// their children. It stops at one more than [`MAX_NESTED`].
-pub(super) fn below(pool: &File, id: u64) -> Result<Vec<(u64, Child)>, Problem> {
+pub(super) fn descendants(pool: &File, id: u64) -> Result<Vec<(u64, Child)>, Problem> {
     let mut found = Vec::<(u64, Child)>::new();
     let mut searched = 0;
     let mut next = Some(id);
@@ -69,7 +69,7 @@ pub(super) fn has_children(path: &Path) -> Result<bool, Problem> {
 pub(super) fn paths_in(volume: &Path) -> Result<Vec<PathBuf>, Problem> {
     let pool = open(volume)?;
     let mut paths = Vec::<(u64, PathBuf)>::new();
-    for (parent, Child { id, folder, name }) in below(&pool, describe(volume)?.id)? {
+    for (parent, Child { id, folder, name }) in descendants(&pool, describe(volume)?.id)? {
         let path_in_parent = btrfs_calls::path_of(&pool, parent, folder).map_err(|error| {
             let name = quoted(Path::new("…").join(&name).display());
             invalid(format!(

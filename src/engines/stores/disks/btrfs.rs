@@ -76,7 +76,7 @@ impl BtrfsDisks {
         ))
     }
 
-    fn mounted(&self, column: &str) -> Result<String, Problem> {
+    fn mount_column(&self, column: &str) -> Result<String, Problem> {
         let table = ask(
             "findmnt",
             &["--noheadings", "--output", column, "--target"],
@@ -130,7 +130,7 @@ impl BtrfsDisks {
 
     /// Runs `btrfs`, and calls `watch` every second. No signal can end the program while it waits
     /// for the kernel.
-    fn work(&self, arguments: &[&str], watch: impl Fn()) -> Result<String, Problem> {
+    fn run_watching(&self, arguments: &[&str], watch: impl Fn()) -> Result<String, Problem> {
         let mut next = Instant::now() + STATUS_INTERVAL;
         run_watched(
             command("btrfs").args(arguments).arg(&self.folder),
@@ -158,7 +158,7 @@ impl Disks for BtrfsDisks {
     }
 
     fn mirror(&self, condition: &Condition) -> Result<Option<Mirror>, Problem> {
-        if !self.is_of_setup || condition.disks.len() < 2 || self.mounted("FSROOT")? != "/" {
+        if !self.is_of_setup || condition.disks.len() < 2 || self.mount_column("FSROOT")? != "/" {
             return Ok(None);
         }
         let commits = condition
@@ -167,7 +167,7 @@ impl Disks for BtrfsDisks {
             .filter_map(|disk| Some(superblock(disk.name.as_deref()?)?.1));
         Ok(Some(Mirror {
             uuid: Self::uuid(condition)?,
-            mount_point: self.mounted("TARGET")?,
+            mount_point: self.mount_column("TARGET")?,
             // During a replacement, the new disk has the number 0.
             disks: condition.disks.iter().filter(|disk| disk.id != "0").count(),
             generation: commits.max().unwrap_or(0),
@@ -186,7 +186,7 @@ impl Disks for BtrfsDisks {
         let status = || self.ask(&["scrub", "status", "-R"]);
         let copies = layout.condition().disks.len().min(2) as u64;
         self.limit_speed(if is_throttled { THROTTLED_BYTES } else { 0 });
-        let result = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
+        let result = self.run_watching(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
             if context.check().is_err() {
                 // Fails if the scrub has ended.
                 let _ = self.ask(&["scrub", "cancel"]);
@@ -253,7 +253,7 @@ impl Disks for BtrfsDisks {
         let _ = self.ask(&["scrub", "cancel"]);
         self.limit_speed(0);
         // With `-r` the old disk is read only for what has no other good copy.
-        self.work(&["replace", "start", "-B", "-r", &old.id, new], || {
+        self.run_watching(&["replace", "start", "-B", "-r", &old.id, new], || {
             drop(self.is_replacing(bytes, context))
         })?;
         ask("btrfs", &["device", "stats", "--reset"], Path::new(new))?;

@@ -4,7 +4,7 @@
 use super::{Condition, Disk};
 
 /// The profiles that survive the loss of a disk.
-const REDUNDANT: [&str; 6] = ["raid1", "raid1c3", "raid1c4", "raid10", "raid5", "raid6"];
+const REDUNDANT_PROFILES: [&str; 6] = ["raid1", "raid1c3", "raid1c4", "raid10", "raid5", "raid6"];
 /// The maximum size of a data chunk. Below this limit, a chunk is a tenth of the file system.
 const MAX_CHUNK_BYTES: u64 = 1 << 30;
 /// When metadata fills more than this percentage of its chunks, it will soon need another chunk.
@@ -91,10 +91,10 @@ impl Layout {
         let option = |(letter, kinds): (char, &[&'static str])| {
             let profiles = || self.of(kinds).map(|group| group.profile.as_str());
             let target_profile = profiles()
-                .find(|profile| REDUNDANT.contains(profile))
+                .find(|profile| REDUNDANT_PROFILES.contains(profile))
                 .or(self.is_mirror.then_some("raid1"))?;
             profiles()
-                .any(|profile| !REDUNDANT.contains(&profile))
+                .any(|profile| !REDUNDANT_PROFILES.contains(&profile))
                 .then(|| format!("-{letter}convert={target_profile},soft"))
         };
         [('d', &["Data"][..]), ('m', &["Metadata", "System"])]
@@ -112,7 +112,7 @@ impl Layout {
         free.sort_unstable_by(|left, right| right.cmp(left));
         let is_mirrored = self
             .of(&["Metadata"])
-            .any(|group| REDUNDANT.contains(&group.profile.as_str()));
+            .any(|group| REDUNDANT_PROFILES.contains(&group.profile.as_str()));
         let unallocated = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
         let sum = |kind, field: fn(&Group) -> u64| self.of(&[kind]).map(field).sum::<u64>();
         let slack = sum("Data", |group| {

@@ -12,7 +12,7 @@ use crate::stores::zfs::call_on;
 /// How often a scrub or a resilver is asked for its progress.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// The states of a disk that takes no part in its zpool.
-const ABSENT: [&str; 4] = ["UNAVAIL", "FAULTED", "REMOVED", "OFFLINE"];
+const ABSENT_STATES: [&str; 4] = ["UNAVAIL", "FAULTED", "REMOVED", "OFFLINE"];
 
 pub(in crate::stores) struct ZfsDisks {
     zpool: String,
@@ -119,7 +119,7 @@ fn disks_in(status: &str) -> Vec<Disk> {
             + u64::from(*state == "DEGRADED");
         let disk = Disk {
             id: (*id).to_owned(),
-            name: (!ABSENT.contains(state)).then(|| (*id).to_owned()),
+            name: (!ABSENT_STATES.contains(state)).then(|| (*id).to_owned()),
             errors,
         };
         rows.get(index + 1)

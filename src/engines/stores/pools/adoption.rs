@@ -21,7 +21,7 @@ const MAGIC_NUMBERS: [(StoreKind, u64, &[u8]); 2] = [
     (StoreKind::Btrfs, 0x1_0040, b"_BHRfS_M"),
     (StoreKind::Qcow2, 0x438, b"\x53\xef"),
 ];
-const RIGHT_FORMS: &str = "name a pool's folder such as /srv/vps, its file such as /mnt/old/pool.img, or its dataset such as tank/vps";
+const PATH_ADVICE: &str = "name a pool's folder such as /srv/vps, its file such as /mnt/old/pool.img, or its dataset such as tank/vps";
 
 /// The pool that was found at a path.
 struct FoundPool {
@@ -152,7 +152,7 @@ impl Backing<'_> {
             StoreKind::Btrfs | StoreKind::Qcow2 if is_home(&self.home()) => Ok(()),
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 | StoreKind::Rbd => {
                 Err(invalid(format!(
-                    "{} holds no pool of Palisade; {RIGHT_FORMS}",
+                    "{} holds no pool of Palisade; {PATH_ADVICE}",
                     quoted(self.location())
                 )))
             }
@@ -214,7 +214,7 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
         .and_then(|rest| rest.strip_suffix('/'));
     let no_pool = || {
         invalid(format!(
-            "{} holds no pool of Palisade; {RIGHT_FORMS}",
+            "{} holds no pool of Palisade; {PATH_ADVICE}",
             quoted(text)
         ))
     };
@@ -272,7 +272,7 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
     if known.is_none() && zfs::missing_prerequisite().is_some() {
         let file = quoted(file.display());
         return Err(invalid(format!(
-            "{file} holds no pool of btrfs or ext4, and ZFS does not run here; {RIGHT_FORMS}"
+            "{file} holds no pool of btrfs or ext4, and ZFS does not run here; {PATH_ADVICE}"
         )));
     }
     Ok(FoundPool {

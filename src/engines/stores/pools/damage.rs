@@ -31,7 +31,7 @@ pub(super) fn find(
 ) -> Result<Vec<DamagedFile>, Problem> {
     let mut damaged_files = Vec::new();
     for server in store.servers()? {
-        match of_server(store, server, context) {
+        match damaged_files_of(store, server, context) {
             Ok(found) => damaged_files.extend(found),
             // The server may have left meanwhile.
             Err(problem) => context
@@ -43,7 +43,7 @@ pub(super) fn find(
     Ok(damaged_files)
 }
 
-fn of_server(
+fn damaged_files_of(
     store: &dyn VolumeStore,
     server: ServerId,
     context: &CallContext,

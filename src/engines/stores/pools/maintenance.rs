@@ -170,7 +170,7 @@ impl Pools {
 
     /// Changes a pool's history, and returns it. A failure to save it, as on a full disk, stops no
     /// repair.
-    fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
+    fn update_history(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
         let location = self.backing(record).location();
         let pool_records = self.finished_records();
         let mut histories = held(&self.maintenance.histories);
@@ -204,7 +204,7 @@ impl Pools {
         PoolWithDisks { record, disks, .. }: &PoolWithDisks,
     ) -> Result<(Condition, History), Problem> {
         let condition = disks.condition()?;
-        let saved_history = self.remember(record, |_| {});
+        let saved_history = self.update_history(record, |_| {});
         // While a disk misses writes, keep recording the last commit of the other disks.
         let is_current = saved_history
             .mirror
@@ -215,7 +215,7 @@ impl Pools {
         } else {
             disks.mirror(&condition)?
         };
-        let history = self.remember(record, |history| {
+        let history = self.update_history(record, |history| {
             history.mirror = mirror;
             history.has_lacked_disk |=
                 condition.has_missing_disk() && record.kind != StoreKind::Zfs;
@@ -302,7 +302,7 @@ impl Pools {
             history.maintenance_work(&condition, SystemTime::now()) == Some(maintenance_work)
         };
         let must_pause = self.read_condition(&pool).map_or(true, is_still_due);
-        self.remember(&pool.record, |history| {
+        self.update_history(&pool.record, |history| {
             history.paused_until = must_pause.then(|| Instant::now() + RETRY_DELAY);
             if maintenance_work == MaintenanceWork::Scrub
                 && let Some(problem) = failure
@@ -344,7 +344,7 @@ impl Pools {
         }
         let errors = disks.condition()?.errors();
         let scrubbed_at = Some(SystemTime::now());
-        self.remember(record, |history| {
+        self.update_history(record, |history| {
             *history = History {
                 scrubbed_at,
                 errors,
@@ -448,7 +448,7 @@ impl Pools {
             )));
         }
         let mirror = pool.disks.mirror(&condition)?;
-        self.remember(&pool.record, |history| {
+        self.update_history(&pool.record, |history| {
             history.mirror = mirror;
             history.has_lacked_disk &= old != MISSING_DISK;
         });

@@ -15,7 +15,7 @@ use crate::records::held;
 use crate::stores::SharedPool;
 
 /// The shared pool and the server in the name of an image's pool.
-pub(crate) fn parts_of(name: &str) -> Option<(&str, ServerId)> {
+pub(crate) fn split_image_pool(name: &str) -> Option<(&str, ServerId)> {
     name.split_once('@')
         .and_then(|(pool, server)| Some((pool, ServerId::parse(server)?)))
 }

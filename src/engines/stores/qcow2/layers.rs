@@ -40,14 +40,14 @@ pub(crate) struct Disk {
 struct Layer {
     path: PathBuf,
     file: File,
-    found: fs::Metadata,
+    metadata: fs::Metadata,
 }
 
 impl Layer {
     fn open(path: PathBuf) -> io::Result<Self> {
         let file = records::open_regular_file(&path)?;
         Ok(Self {
-            found: file.metadata()?,
+            metadata: file.metadata()?,
             file,
             path,
         })
@@ -102,7 +102,7 @@ impl Disk {
             extents.push((start..offset, 0));
         }
         Ok(Self {
-            length: layer.found.len(),
+            length: layer.metadata.len(),
             extents,
             layers: vec![layer],
         })
@@ -111,7 +111,7 @@ impl Disk {
     /// The inode of a layer. Two disks of a pool have equal data in the ranges where they use the
     /// same inode.
     fn inode(&self, layer: Option<usize>) -> Option<u64> {
-        Some(self.layers.get(layer?)?.found.ino())
+        Some(self.layers.get(layer?)?.metadata.ino())
     }
 
     pub(super) fn shares_layer_with(&self, other: &Self) -> bool {
@@ -119,7 +119,7 @@ impl Disk {
             other
                 .layers
                 .iter()
-                .any(|other_layer| other_layer.found.ino() == layer.found.ino())
+                .any(|other_layer| other_layer.metadata.ino() == layer.metadata.ino())
         })
     }
 
@@ -240,7 +240,7 @@ impl Disk {
             .layers
             .iter()
             .enumerate()
-            .map(|(number, layer)| (used(number), number, &layer.found));
+            .map(|(number, layer)| (used(number), number, &layer.metadata));
         let mut sizes = Vec::from_iter(sizes);
         sizes.sort_by_key(|(used, ..)| std::cmp::Reverse(*used));
         sizes.retain(|(used, _, metadata)| {

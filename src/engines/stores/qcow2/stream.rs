@@ -74,17 +74,17 @@ pub(super) fn next_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
 }
 
 /// A file of a snapshot, beside the base's file of the same name.
-struct Pair<'a> {
+struct FilePair<'a> {
     new: &'a Disk,
     /// The base's file, if its blocks are to be compared with those of the new one.
     old: Option<&'a Disk>,
     /// The ranges in which the two may differ.
     ranges: Vec<Extent<()>>,
     /// Whether all of these ranges are sent.
-    is_certain: bool,
+    sends_all_ranges: bool,
 }
 
-impl<'a> Pair<'a> {
+impl<'a> FilePair<'a> {
     fn new(new: &'a Disk, old: Option<&'a Disk>) -> Self {
         let ranges = new.differences(old);
         let is_certain = old.is_some_and(|old| new.shares_layer_with(old))
@@ -94,7 +94,7 @@ impl<'a> Pair<'a> {
             new,
             old,
             ranges,
-            is_certain,
+            sends_all_ranges: is_certain,
         }
     }
 
@@ -115,7 +115,7 @@ impl<'a> Pair<'a> {
             self.new.read(offset, &mut new)?;
             self.old
                 .map_or(Ok(()), |base| base.read(offset, &mut old))?;
-            if self.is_certain || new != old {
+            if self.sends_all_ranges || new != old {
                 consume(offset, &new)?;
             }
             offset += count;
@@ -137,7 +137,7 @@ pub(super) fn write(
     for (name, file) in open_all(Some(folder))? {
         write_record(out, b'F', file.length, name.len() as u64)?;
         out.write_all(name.as_bytes())?;
-        Pair::new(&file, base.get(&name)).for_each_block(context, |offset, block| {
+        FilePair::new(&file, base.get(&name)).for_each_block(context, |offset, block| {
             let has_data = block.iter().any(|byte| *byte != 0);
             write_record(
                 out,
@@ -160,7 +160,7 @@ pub(super) fn estimate(
     let base = open_all(base)?;
     let mut bytes = 0;
     for (name, file) in open_all(Some(folder))? {
-        let pair = Pair::new(&file, base.get(&name));
+        let pair = FilePair::new(&file, base.get(&name));
         if pair.old.is_none() {
             bytes += extents::bytes(&pair.ranges);
             continue;
@@ -178,7 +178,7 @@ pub(super) fn estimate(
 }
 
 /// A file that is being received.
-struct Arriving {
+struct IncomingFile {
     file: File,
     length: u64,
     /// Only for the machine's disk: the base's disk, and the changes so far. The file is then a new
@@ -186,7 +186,7 @@ struct Arriving {
     layered: Option<(Disk, Vec<Extent<bool>>)>,
 }
 
-impl Arriving {
+impl IncomingFile {
     fn begin(
         path: &Path,
         length: u64,
@@ -244,7 +244,7 @@ pub(super) fn read(
     base: Option<&Path>,
     context: &CallContext,
 ) -> io::Result<()> {
-    let mut incoming_files = Vec::<Arriving>::new();
+    let mut incoming_files = Vec::<IncomingFile>::new();
     let mut block = Vec::new();
     let mut base = open_all(base)?;
     while let Some(&letter) = input.fill_buf()?.first() {
@@ -260,7 +260,7 @@ pub(super) fn read(
                     .ok()
                     .filter(|name| is_safe_file_name(name));
                 let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
-                incoming_files.push(Arriving::begin(
+                incoming_files.push(IncomingFile::begin(
                     &folder.join(&name),
                     first,
                     base.remove(&name),

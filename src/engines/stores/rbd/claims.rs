@@ -19,7 +19,7 @@ const ENDED_FOLDER: &str = "ended-clients";
 /// last packets for some minutes.
 const LIFT_AFTER: Duration = Duration::from_secs(3_600);
 /// The maximum number of fenced clients that are named for the log.
-const MAX_NAMED: usize = 32;
+const MAX_LOGGED_CLIENTS: usize = 32;
 
 #[derive(Clone, PartialEq, Eq)]
 enum Entry {
@@ -168,7 +168,7 @@ impl Claims<'_> {
                 Entry::Claim(_) | Entry::Client(..) | Entry::Fenced(_) => {}
             }
         }
-        fenced.truncate(MAX_NAMED);
+        fenced.truncate(MAX_LOGGED_CLIENTS);
         Ok(fenced)
     }
 

@@ -13,14 +13,14 @@ use crate::records::held;
 use crate::stores::Capacity;
 
 /// A write that waits for this long counts as a stall.
-const STALL: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// If a write takes longer than this, the host checks whether Ceph is full.
-const QUICK_PROBE: Duration = Duration::from_secs(2);
+const QUICK_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const CAPACITY_INTERVAL: Duration = Duration::from_secs(60);
 /// The probe rotates through this many objects, which lie on different disks.
 const PROBE_OBJECTS: u8 = 16;
 /// The settings with which a dead disk holds writes for about 9 s, instead of 24 s.
-const HEARTBEATS: [(&str, &str); 4] = [
+const HEARTBEAT_SETTINGS: [(&str, &str); 4] = [
     ("osd_heartbeat_grace", "5"),
     ("osd_heartbeat_interval", "1"),
     ("osd_mon_report_interval", "1"),
@@ -48,14 +48,14 @@ impl SharedPool {
 
     /// Fails unless Ceph accepts a write.
     pub(crate) fn probe(&self) -> Result<(), Problem> {
-        self.probe_within(STALL)
+        self.probe_within(STALL_TIMEOUT)
     }
 
     /// Checks now whether Ceph is full, ahead of the next periodic check, since a sync on a full
     /// Ceph would block for ever.
     pub(crate) fn notice_if_full(&self) {
         let is_known = held(&self.health).refusal == Some(ProblemCode::NoSpace);
-        if !is_known && self.probe_within(QUICK_PROBE).is_err() && self.is_full() {
+        if !is_known && self.probe_within(QUICK_PROBE_TIMEOUT).is_err() && self.is_full() {
             held(&self.health).refusal = Some(ProblemCode::NoSpace);
         }
     }
@@ -114,7 +114,7 @@ impl SharedPool {
                 .map_or_else(Instant::now, |entry| entry.1);
             is_busy.then_some((name, (completed, since)))
         }));
-        let is_stuck = waiting.values().any(|(_, since)| since.elapsed() > STALL);
+        let is_stuck = waiting.values().any(|(_, since)| since.elapsed() > STALL_TIMEOUT);
         held(&self.health).waiting = waiting;
         is_stuck
     }
@@ -124,7 +124,7 @@ impl SharedPool {
     fn row(&self, arguments: &[&str], table: &str, column: &str) -> Option<Value> {
         let output = self
             .ceph
-            .call_within(STALL / 2, "ceph", &[arguments, &["--format=json"]].concat())
+            .call_within(STALL_TIMEOUT / 2, "ceph", &[arguments, &["--format=json"]].concat())
             .ok()?;
         let response: Value = serde_json::from_str(&output).ok()?;
         response
@@ -213,7 +213,7 @@ impl SharedPool {
                 &format!("ceph auth get-or-create client.palisade {caps}"),
             );
         }
-        for (name, wanted) in HEARTBEATS {
+        for (name, wanted) in HEARTBEAT_SETTINGS {
             let Some(value) = ask(&[
                 "config",
                 "get",

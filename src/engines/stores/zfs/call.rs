@@ -24,7 +24,7 @@ const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The threads of abandoned calls, with their zpools. A zpool gets no new call while it has such a
 /// thread, which bounds the list.
-static OVERDUE: Mutex<Vec<(String, JoinHandle<()>)>> = Mutex::new(Vec::new());
+static ABANDONED_CALLS: Mutex<Vec<(String, JoinHandle<()>)>> = Mutex::new(Vec::new());
 
 /// Runs `zfs`. The last argument is a dataset or a snapshot.
 pub(super) fn zfs(arguments: &[&str]) -> Result<String, Problem> {
@@ -99,7 +99,7 @@ fn call_within(
         }
     };
     call_context.cancel();
-    held(&OVERDUE).push((zpool.to_owned(), thread));
+    held(&ABANDONED_CALLS).push((zpool.to_owned(), thread));
     Err(problem)
 }
 
@@ -115,7 +115,7 @@ fn refuse_suspended(zpool: &str) -> Result<(), Problem> {
 }
 
 fn refuse_overdue(zpool: &str) -> Result<(), Problem> {
-    let mut overdue = held(&OVERDUE);
+    let mut overdue = held(&ABANDONED_CALLS);
     overdue.retain(|(_, thread)| !thread.is_finished());
     if overdue.iter().any(|(other, _)| other == zpool) {
         Err(no_answer(zpool))

@@ -20,11 +20,11 @@ impl Zfs {
             }
             let datasets = self.read_datasets(server)?;
             let point = datasets
-                .marks
+                .zfs_snapshots
                 .iter()
                 .find_map(|zfs_snapshot| zfs_snapshot.snapshot());
             let foreign = datasets
-                .marks
+                .zfs_snapshots
                 .iter()
                 .find(|zfs_snapshot| zfs_snapshot.kind == Kind::Foreign);
             let content = (datasets

@@ -126,7 +126,7 @@ pub(super) struct ServerDatasets {
     pub(super) parent: Option<String>,
     pub(super) lines: Vec<Dataset>,
     /// The snapshots of all the server's datasets, oldest first.
-    pub(super) marks: Vec<ZfsSnapshot>,
+    pub(super) zfs_snapshots: Vec<ZfsSnapshot>,
     /// The names of the snapshots, bookmarks and datasets of other programs.
     foreign: Vec<String>,
 }
@@ -167,7 +167,7 @@ impl ServerDatasets {
                 if kind == Kind::Foreign {
                     family.foreign.push(name.to_owned());
                 }
-                family.marks.push(ZfsSnapshot {
+                family.zfs_snapshots.push(ZfsSnapshot {
                     name: name.to_owned(),
                     line: dataset.to_owned(),
                     kind,
@@ -188,7 +188,7 @@ impl ServerDatasets {
             }
         }
         family
-            .marks
+            .zfs_snapshots
             .sort_by_key(|zfs_snapshot| zfs_snapshot.created);
         family
     }
@@ -202,13 +202,13 @@ impl ServerDatasets {
     }
 
     pub(super) fn find_point(&self, point: RecoveryPointId) -> Option<&ZfsSnapshot> {
-        self.marks
+        self.zfs_snapshots
             .iter()
             .find(|zfs_snapshot| zfs_snapshot.kind == Kind::Point(point))
     }
 
     pub(super) fn last_snapshot_of(&self, dataset: &str) -> Option<&ZfsSnapshot> {
-        self.marks
+        self.zfs_snapshots
             .iter()
             .rfind(|zfs_snapshot| zfs_snapshot.line == dataset)
     }
@@ -232,7 +232,7 @@ impl ServerDatasets {
             !zfs_snapshot.is_held && self.clones_of(zfs_snapshot).next().is_none()
         };
         let garbage = self
-            .marks
+            .zfs_snapshots
             .iter()
             .filter(|zfs_snapshot| zfs_snapshot.kind == Kind::Garbage)
             .filter(is_free);
@@ -272,7 +272,7 @@ impl ServerDatasets {
     /// Warnings about dropped snapshots that other programs keep from being freed, with remedies.
     pub(super) fn cleanup_warnings(&self) -> impl Iterator<Item = String> {
         let dropped = || {
-            self.marks
+            self.zfs_snapshots
                 .iter()
                 .filter(|zfs_snapshot| zfs_snapshot.is_dropped())
         };
@@ -295,7 +295,7 @@ impl ServerDatasets {
     }
 
     fn snapshots_of(&self, dataset: &str) -> impl Iterator<Item = &ZfsSnapshot> {
-        self.marks
+        self.zfs_snapshots
             .iter()
             .filter(move |zfs_snapshot| zfs_snapshot.line == dataset)
     }

@@ -105,7 +105,7 @@ fn free_bytes(host: &Host) -> u64 {
 }
 
 /// Fills the small pool until only this many bytes are free.
-fn leave(host: &Host, bytes: u64) {
+fn fill_pool_leaving(host: &Host, bytes: u64) {
     host.beside_service("rm -f pools/small/mount/others");
     host.beside_service(&format!(
         "fallocate -l {} pools/small/mount/others",
@@ -141,7 +141,7 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     let restore = check(&host, |needs| needs.definition = definition);
-    leave(&host, 5 * DATA_BYTES / 2);
+    fill_pool_leaving(&host, 5 * DATA_BYTES / 2);
     host.refuses(
         EngineRequest::Snapshot(epoch_token(1), point(2)),
         ProblemCode::NoSpace,
@@ -152,7 +152,7 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
         ProblemCode::Invalid,
         engine_protocol::VOLUME_IN_THE_WAY,
     );
-    leave(&host, 2 * DATA_BYTES);
+    fill_pool_leaving(&host, 2 * DATA_BYTES);
     host.refuses(restore, ProblemCode::NoSpace, "make room");
 }
 
@@ -163,7 +163,7 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     let start = EngineRequest::Start(epoch_token(1), definition);
     let size = || fs::metadata(disk_of(&host, 1)).unwrap().len();
     let before = size();
-    leave(&host, 1 << 20);
+    fill_pool_leaving(&host, 1 << 20);
     host.beside_service("! dd if=/dev/zero of=pools/small/mount/rest bs=1k");
     host.ok(start.clone());
     wait_until("it is paused", || {

@@ -107,19 +107,19 @@ impl Lab {
     }
 
     #[track_caller]
-    fn is_open(&self, machine: &Host, to: &str) {
+    fn assert_open(&self, machine: &Host, to: &str) {
         wait_until(&format!("{to} is reached"), || {
             self.reaches(machine, to) == [true; 2]
         });
     }
 
     #[track_caller]
-    fn is_closed(&self, machine: &Host, to: &str) {
+    fn assert_closed(&self, machine: &Host, to: &str) {
         assert_eq!(self.reaches(machine, to), [false; 2], "{to}");
     }
 
     /// Sets a guard, and returns what it has dropped.
-    fn follow(&self, guard: Guard) -> Vec<Filtered> {
+    fn apply_guard(&self, guard: Guard) -> Vec<Filtered> {
         let EngineResponse::Filtered(reports) = self.host.ok(EngineRequest::Guard(guard)) else {
             panic!()
         };
@@ -135,7 +135,7 @@ fn address(text: &str) -> IpAddr {
 }
 
 /// The outside addresses that end in 2 are a host's if they are public.
-fn opening(reaches: &[&str]) -> Guard {
+fn guard_allowing(reaches: &[&str]) -> Guard {
     let network = |range: &str| GuardedNetwork {
         range: range.parse().unwrap(),
         has_only_guests: true,
@@ -164,15 +164,15 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
     require_root!();
     let mut lab = Lab::new();
     for (machine, to) in lab.services() {
-        lab.is_open(machine, to);
+        lab.assert_open(machine, to);
     }
     services_in_use_are_found(&lab);
 
-    lab.follow(opening(&[]));
+    lab.apply_guard(guard_allowing(&[]));
     for (machine, to) in lab.services() {
-        lab.is_closed(machine, to);
+        lab.assert_closed(machine, to);
     }
-    let dropped = lab.follow(opening(&[]));
+    let dropped = lab.apply_guard(guard_allowing(&[]));
     assert!(
         dropped.contains(&Filtered::Host(address("198.51.100.2"), 2_222)),
         "{dropped:?}"
@@ -182,37 +182,37 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
         "{dropped:?}"
     );
     for to in ["198.51.100.3:2222", "[2001:db8::3]:2222", "192.168.7.3:53"] {
-        lab.is_open(&lab.outside, to);
+        lab.assert_open(&lab.outside, to);
     }
-    lab.is_closed(&lab.outside, "192.168.7.2:53");
+    lab.assert_closed(&lab.outside, "192.168.7.2:53");
     wait_until("mirrored SIP arrives", || {
         lab.carries(&lab.host, "10.9.0.254:9060", TEXT)
     });
     calls_pass_only_where_they_must(&lab);
 
-    lab.follow(opening(&[
+    lab.apply_guard(guard_allowing(&[
         "192.168.7.0/24",
         "198.51.100.0/24",
         "[2001:db8::2]:2222",
     ]));
-    lab.is_open(&lab.outside, "192.168.7.2:2222");
-    lab.is_open(&lab.outside, "[2001:db8::2]:2222");
-    lab.is_closed(&lab.outside, "[2001:db8::2]:2223");
-    lab.is_closed(&lab.outside, "198.51.100.2:2222");
+    lab.assert_open(&lab.outside, "192.168.7.2:2222");
+    lab.assert_open(&lab.outside, "[2001:db8::2]:2222");
+    lab.assert_closed(&lab.outside, "[2001:db8::2]:2223");
+    lab.assert_closed(&lab.outside, "198.51.100.2:2222");
 
     // Restart the service, as an upgrade does. The next one must have the guard without a new
     // request.
-    lab.follow(opening(&["hosts:calls", "private"]));
+    lab.apply_guard(guard_allowing(&["hosts:calls", "private"]));
     lab.host.run("nft flush ruleset");
     lab.host.start_engine_service(&[]);
     wait_until("the rules are back", || {
         lab.host.run("nft list tables").contains("palisade_guard")
     });
-    lab.is_open(&lab.outside, "[fd07::2]:2222");
+    lab.assert_open(&lab.outside, "[fd07::2]:2222");
     wait_until("a trunk at a host goes on", || {
         lab.carries(&lab.outside, "198.51.100.2:5060", SIP)
     });
-    lab.is_closed(&lab.outside, "198.51.100.2:2222");
+    lab.assert_closed(&lab.outside, "198.51.100.2:2222");
 
     let mut stop = lab.host.command(PROGRAM);
     output_of(
@@ -230,7 +230,7 @@ fn services_in_use_are_found(lab: &Lab) {
     let connect = |to: &&str| in_guest(&lab.host, 1, || TcpStream::connect(*to).unwrap());
     let _open = Vec::from_iter(at_hosts.iter().chain(&["198.51.100.3:3306"]).map(connect));
     wait_until("the open connections to hosts are found", || {
-        let answer = lab.host.ok(EngineRequest::ServicesInUse(opening(&[])));
+        let answer = lab.host.ok(EngineRequest::ServicesInUse(guard_allowing(&[])));
         let EngineResponse::ServicesInUse(found) = answer else {
             panic!()
         };
@@ -261,7 +261,7 @@ fn calls_pass_only_where_they_must(lab: &Lab) {
     wait_until("and so may its fax", || {
         lab.carries(outside, "192.168.7.2:4000", FAX)
     });
-    lab.is_closed(outside, "192.168.7.2:2222");
+    lab.assert_closed(outside, "192.168.7.2:2222");
 
     // As after a failover, no phone at this address has sent anything yet.
     assert!(!lab.carries(outside, "192.168.7.3:5060", SIP));
@@ -277,9 +277,9 @@ fn calls_pass_only_where_they_must(lab: &Lab) {
             forwards,
         },
     )];
-    lab.follow(Guard {
+    lab.apply_guard(Guard {
         forwards,
-        ..opening(&[])
+        ..guard_allowing(&[])
     });
     wait_until("a phone behind a forward is called", || {
         lab.carries(outside, "192.168.7.3:5060", SIP)

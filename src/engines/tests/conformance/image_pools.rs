@@ -9,7 +9,7 @@ use crate::image_files::{SMALL_ROOT, add_image, image_id, make_with_key};
 
 const IMAGE: u8 = 200;
 /// Describes the files of [`RICH_ROOT`] that every store keeps.
-const FACTS: &str = "stat -c '%n %u:%g %a %h %s %Y' numbers twin holes; readlink link; stat -c %F pipe; cksum holes";
+const DESCRIBE_FILES: &str = "stat -c '%n %u:%g %a %h %s %Y' numbers twin holes; readlink link; stat -c %F pipe; cksum holes";
 const ATTRIBUTES: &str = "getfattr -d -m - -e hex numbers";
 /// A script that adds special files to [`SMALL_ROOT`]. Its ACL lets the user 72 read.
 const RICH_ROOT: &str = "cd root; ln numbers twin; ln -s /etc/passwd link; mkfifo pipe; chown 70:71 numbers
@@ -72,7 +72,7 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
         ProblemCode::Invalid,
         "has a volume with the id",
     );
-    let facts = btrfs.in_volume(1, FACTS);
+    let facts = btrfs.in_volume(1, DESCRIBE_FILES);
     let attributes = btrfs.in_volume(1, ATTRIBUTES);
     assert!(
         facts.starts_with("numbers 1879048262:1879048263 4755 2 "),
@@ -108,7 +108,7 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     btrfs.ok(make_with_key(2, Contents::Added(image_id(201))));
     btrfs.ok(make_with_key(3, Contents::Added(image_id(202))));
     assert_eq!(
-        (btrfs.in_volume(2, ATTRIBUTES), btrfs.in_volume(3, FACTS)),
+        (btrfs.in_volume(2, ATTRIBUTES), btrfs.in_volume(3, DESCRIBE_FILES)),
         (attributes, facts.clone())
     );
 
@@ -119,7 +119,7 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
             ProblemCode::Missing,
             "does not have the image",
         );
-        assert_eq!(host.in_volume(1, FACTS), facts);
+        assert_eq!(host.in_volume(1, DESCRIBE_FILES), facts);
     }
     zfs.ok(EngineRequest::Snapshot(epoch_token(1), point(9)));
     zfs.ok(EngineRequest::Wipe(epoch_token(1)));
@@ -131,7 +131,7 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
         },
         None,
     ));
-    assert_eq!(zfs.in_volume(2, FACTS), facts);
+    assert_eq!(zfs.in_volume(2, DESCRIBE_FILES), facts);
     zfs.ok(EngineRequest::DropSnapshot {
         server: server(1),
         pool: POOL.to_owned(),

@@ -16,7 +16,7 @@ use crate::liveness::liveness;
 use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
-const ATTEMPT: Duration = Duration::from_millis(60);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(60);
 const REBOOTS: &str =
     "trap 'busybox reboot -f -n' TERM; echo >>/boots; while :; do sleep 999 & wait; done";
 /// The last parts of addresses, after one of [`NETWORKS`].
@@ -72,7 +72,7 @@ impl<'a> Visitor<'a> {
             self.server, self.address
         ));
         self.host.as_user(|| {
-            TcpStream::connect_timeout(&SocketAddr::new(self.server, port), ATTEMPT).ok()
+            TcpStream::connect_timeout(&SocketAddr::new(self.server, port), ATTEMPT_TIMEOUT).ok()
         })
     }
 
@@ -88,7 +88,7 @@ impl<'a> Visitor<'a> {
     }
 
     fn socket_at(self, port: u16) -> UdpSocket {
-        patient(
+        with_read_timeout(
             self.host
                 .as_user(|| UdpSocket::bind((self.address, port)).unwrap()),
         )
@@ -126,13 +126,13 @@ impl<'a> Visitor<'a> {
     }
 }
 
-fn patient(socket: UdpSocket) -> UdpSocket {
-    socket.set_read_timeout(Some(ATTEMPT)).unwrap();
+fn with_read_timeout(socket: UdpSocket) -> UdpSocket {
+    socket.set_read_timeout(Some(ATTEMPT_TIMEOUT)).unwrap();
     socket
 }
 
 fn server_socket(host: &Host, port: u16) -> UdpSocket {
-    patient(in_guest(host, SERVER, || {
+    with_read_timeout(in_guest(host, SERVER, || {
         UdpSocket::bind(("::", port)).unwrap()
     }))
 }
@@ -249,7 +249,7 @@ fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
     host.kill_service();
     host.run("nft flush ruleset netdev");
     reboot(&host);
-    is_closed(Visitor::new(&host, NETWORKS[0], STRANGER));
+    assert_closed(Visitor::new(&host, NETWORKS[0], STRANGER));
     host.start_engine_service(&[]);
     rules_that_fail_are_reported_and_cut_no_call(&host);
 }
@@ -386,7 +386,7 @@ fn calls_and_answers_pass(stranger: Visitor<'_>) {
     let web = listener.local_addr().unwrap();
     wait_until("it connects", || {
         in_guest(host, SERVER, || {
-            TcpStream::connect_timeout(&web, ATTEMPT).is_ok()
+            TcpStream::connect_timeout(&web, ATTEMPT_TIMEOUT).is_ok()
         })
     });
     // A trunk of IAX2, and a DNS query, which both begin like RTP.
@@ -452,7 +452,7 @@ for number in range(2000):
 }
 
 #[track_caller]
-fn is_closed(stranger: Visitor<'_>) {
+fn assert_closed(stranger: Visitor<'_>) {
     stranger.reaches_tcp(443);
     assert!(!stranger.connects(22));
 }
@@ -486,6 +486,6 @@ fn rules_that_fail_are_reported_and_cut_no_call(host: &Host) {
 
     host.run(&format!("nft delete set netdev {table} {set}"));
     reconfigure(host, SERVER, with_rules(host, true));
-    is_closed(stranger);
+    assert_closed(stranger);
     assert!(visits(host).is_some());
 }

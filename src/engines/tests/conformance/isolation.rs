@@ -14,7 +14,7 @@ use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
 type Ends = (u8, u8);
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
-const ATTEMPT: Duration = Duration::from_millis(100);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(100);
 const PEERS: u16 = 7_100;
 const CONSOLE: u16 = 8_443;
 /// The number that stands for the host among the numbers of its servers.
@@ -40,7 +40,7 @@ fn at<T: Send>(host: &Host, machine: u8, work: impl FnOnce() -> T + Send) -> T {
 
 fn socket(host: &Host, machine: u8, port: u16) -> UdpSocket {
     let socket = at(host, machine, || UdpSocket::bind(("::", port)).unwrap());
-    socket.set_read_timeout(Some(ATTEMPT)).unwrap();
+    socket.set_read_timeout(Some(ATTEMPT_TIMEOUT)).unwrap();
     socket
 }
 
@@ -72,20 +72,20 @@ fn reaches(host: &Host, ends: Ends, address: SocketAddr) -> [bool; 2] {
             address,
         ),
         at(host, from, || {
-            TcpStream::connect_timeout(&address, ATTEMPT).is_ok()
+            TcpStream::connect_timeout(&address, ATTEMPT_TIMEOUT).is_ok()
         }),
     ]
 }
 
 #[track_caller]
-fn is_open(host: &Host, ends: Ends, address: SocketAddr) {
+fn assert_open(host: &Host, ends: Ends, address: SocketAddr) {
     wait_until(&format!("{address} is reached"), || {
         reaches(host, ends, address) == [true; 2]
     });
 }
 
 #[track_caller]
-fn is_closed(host: &Host, ends: Ends, address: SocketAddr) {
+fn assert_closed(host: &Host, ends: Ends, address: SocketAddr) {
     assert_eq!(reaches(host, ends, address), [false; 2], "{address}");
 }
 
@@ -136,12 +136,12 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     assert_eq!(filtered_under(&host, &isolation, 1), caught);
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::Off));
-    is_closed(&host, (1, HOST), address("10.9.0.254", CONSOLE));
-    is_closed(&host, (1, 2), address("10.8.0.2", 5_060));
+    assert_closed(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    assert_closed(&host, (1, 2), address("10.8.0.2", 5_060));
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::Observe));
-    is_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
-    is_open(&host, (1, 2), address("10.8.0.2", 5_060));
-    is_closed(&host, (1, HOST), address("10.9.0.254", PEERS));
+    assert_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    assert_open(&host, (1, 2), address("10.8.0.2", 5_060));
+    assert_closed(&host, (1, HOST), address("10.9.0.254", PEERS));
     assert_eq!(filtered_under(&host, &isolation, 1), caught);
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::On));
@@ -157,10 +157,10 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
         .extend((1..9).map(|n| format!("100.{n}.0.0/24").parse::<ipnet::IpNet>().unwrap()));
     opened.peer_ports.extend(7_101..7_110);
     assert_eq!(filtered_under(&host, &opened, 1), [caught[0], caught[3]]);
-    is_open(&host, (1, 2), address("10.8.0.2", 5_061));
-    is_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
-    is_closed(&host, (1, 2), address("fd08::2", 5_061));
-    is_closed(&host, (1, HOST), address("192.0.2.7", 7_105));
+    assert_open(&host, (1, 2), address("10.8.0.2", 5_061));
+    assert_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    assert_closed(&host, (1, 2), address("fd08::2", 5_061));
+    assert_closed(&host, (1, HOST), address("192.0.2.7", 7_105));
 }
 
 fn the_ports_of_the_host_are_closed(host: &Host) {
@@ -172,19 +172,19 @@ fn the_ports_of_the_host_are_closed(host: &Host) {
         "fd09::fe",
         &format!("fe80::7%{}", nic.trim()),
     ] {
-        is_open(host, (1, HOST), address(host_address, 5_060));
-        is_closed(host, (1, HOST), address(host_address, PEERS));
-        is_closed(host, (1, HOST), address(host_address, CONSOLE));
+        assert_open(host, (1, HOST), address(host_address, 5_060));
+        assert_closed(host, (1, HOST), address(host_address, PEERS));
+        assert_closed(host, (1, HOST), address(host_address, CONSOLE));
     }
-    is_open(host, (2, HOST), address("10.8.0.254", CONSOLE));
-    is_closed(host, (2, HOST), address("10.8.0.254", PEERS));
+    assert_open(host, (2, HOST), address("10.8.0.254", CONSOLE));
+    assert_closed(host, (2, HOST), address("10.8.0.254", PEERS));
 }
 
 fn a_closed_network_is_only_answered(host: &Host) {
     for (customer, caller) in [("10.9.0.1", "10.8.0.2"), ("fd09::1", "fd08::2")] {
-        is_closed(host, (1, 2), address(caller, 5_060));
+        assert_closed(host, (1, 2), address(caller, 5_060));
         // A guest's own port may have the number of one of the hosts'.
-        is_open(host, (2, 1), address(customer, PEERS));
+        assert_open(host, (2, 1), address(customer, PEERS));
         let caller_socket = socket(host, 2, 6_000);
         let customer_socket = socket(host, 1, 5_060);
         wait_until("a question comes", || {
@@ -207,6 +207,6 @@ fn a_closed_network_is_only_answered(host: &Host) {
             host.shell(2, &format!("ping -c 1 -W 1 {customer} >/dev/null; echo $?")) == "0\n"
         });
         // None of this lets the customer's server open a connection.
-        is_closed(host, (1, 2), address(caller, 5_060));
+        assert_closed(host, (1, 2), address(caller, 5_060));
     }
 }

@@ -36,13 +36,13 @@ fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
     assert_eq!([1, 2].map(|number| host.start(number)), [1, 2].map(running));
     let [qemu_pid, neighbour_pid] = [1, 2].map(|number| host.process(number, "qemu.pid"));
     assert_ne!(user_of(&qemu_pid), user_of(&neighbour_pid));
-    assert!(signals(&qemu_pid, &qemu_pid) && !signals(&qemu_pid, &neighbour_pid));
+    assert!(may_signal(&qemu_pid, &qemu_pid) && !may_signal(&qemu_pid, &neighbour_pid));
 
     // Everybody may read this disk, so only the root folder keeps QEMU from it.
     let open_disk = empty_disk(&host.scratch.0, "open.qcow2", &[]);
     let through_proc = format!("/proc/{neighbour_pid}/root{}", open_disk.display());
     for disk in [&disk_of(&host, 2), &open_disk, Path::new(&through_proc)] {
-        let answer = opens(&host, 1, disk);
+        let answer = try_to_open_disk(&host, 1, disk);
         assert!(answer.contains("No such file"), "{answer}");
     }
     assert_eq!(
@@ -101,7 +101,7 @@ fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
     assert_eq!(
         (
             user_of(&qemu).as_str(),
-            opens(&host, 1, &open_disk).as_str()
+            try_to_open_disk(&host, 1, &open_disk).as_str()
         ),
         (SHARED_USER, "OK")
     );
@@ -115,7 +115,7 @@ fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
     host.stop(1, 0);
     host.start(1);
     assert_ne!(user_of(&host.process(1, "qemu.pid")), SHARED_USER);
-    assert!(opens(&host, 1, &open_disk).contains("No such file"));
+    assert!(try_to_open_disk(&host, 1, &open_disk).contains("No such file"));
     assert!(!hides_nesting(&host, 1), "its guest may use that");
 }
 
@@ -161,7 +161,7 @@ fn user_of(process: &str) -> String {
 }
 
 /// Whether the user of one process may signal another.
-fn signals(from: &str, to: &str) -> bool {
+fn may_signal(from: &str, to: &str) -> bool {
     let mut command = Command::new("setpriv");
     command.args([
         "--reuid",
@@ -174,7 +174,7 @@ fn signals(from: &str, to: &str) -> bool {
 }
 
 /// What a machine's own QEMU says when it is told to open a disk.
-fn opens(host: &Host, number: u8, disk: &Path) -> String {
+fn try_to_open_disk(host: &Host, number: u8, disk: &Path) -> String {
     monitor(
         &host.folder(number),
         &format!("drive_add 0 if=none,readonly=on,file={}", disk.display()),

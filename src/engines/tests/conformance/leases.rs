@@ -134,12 +134,12 @@ fn passes(host: &Host, broadcast: &str) -> [bool; 2] {
 }
 
 #[track_caller]
-fn is_plugged(host: &Host) {
+fn assert_plugged(host: &Host) {
     wait_until("frames pass", || passes(host, "10.9.0.255") == [true; 2]);
 }
 
 #[track_caller]
-fn is_unplugged(host: &Host) {
+fn assert_unplugged(host: &Host) {
     assert_eq!(passes(host, "10.9.0.255"), [false; 2]);
 }
 
@@ -166,12 +166,12 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     assert_eq!(classifiers(&host), 0);
     let init = host.init(1);
     renew(&host, HOUR, &[1, 2]);
-    is_plugged(&host);
+    assert_plugged(&host);
 
     let end = renew(&host, SOON, &[1]);
     host.signal_service(Signal::STOP);
     wait_for_clock(end);
-    is_unplugged(&host);
+    assert_unplugged(&host);
     wait_until("a lease in no list is unchanged", || {
         host.reaches("10.9.0.2")
     });
@@ -196,25 +196,25 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
             .run("nft list table bridge seen")
             .contains("packets 0 ")
     });
-    is_plugged(&host);
+    assert_plugged(&host);
 
     let end = renew(&host, SOON, &[1]);
     host.kill_service();
     host.run("nft flush ruleset");
     wait_for_clock(end);
-    is_unplugged(&host);
+    assert_unplugged(&host);
     host.start_engine_service(&[]);
     renew(&host, HOUR, &[2]);
-    is_unplugged(&host);
+    assert_unplugged(&host);
     renew(&host, HOUR, &[1]);
-    is_plugged(&host);
+    assert_plugged(&host);
     assert_eq!(
         (host.init(1), host.read(1, "boots")),
         (init, "\n".to_owned())
     );
 
     revoke(&host, 1);
-    is_unplugged(&host);
+    assert_unplugged(&host);
     assert!(host.stop(1, 120).unwrap().is_graceful);
 }
 
@@ -224,19 +224,19 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
     let mut host = host_with(&[1]);
     renew(&host, HOUR, &[1]);
     host.start(1);
-    is_plugged(&host);
+    assert_plugged(&host);
     host.kill_service();
     reboot(&host);
-    is_plugged(&host);
+    assert_plugged(&host);
 
     // The next service shortens the deadline that the script has set.
     host.start_engine_service(&[]);
     let end = renew(&host, SOON, &[1]);
     host.kill_service();
     wait_for_clock(end);
-    is_unplugged(&host);
+    assert_unplugged(&host);
     reboot(&host);
-    is_unplugged(&host);
+    assert_unplugged(&host);
 
     host.start_engine_service(&[]);
     let mut definition = host.definition(1);
@@ -263,7 +263,7 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
     revoke(&host, 1);
     host.start_engine_service(&[]);
     release(&host, 1);
-    is_plugged(&host);
+    assert_plugged(&host);
     assert_eq!(classifiers(&host), 0);
     reboot(&host);
     assert_eq!(classifiers(&host), 0);
@@ -278,7 +278,7 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
     let late = grant(SOON, &[1]);
     wait_for_clock(Duration::from_millis(late.until_millis));
     send(&host, late.clone());
-    is_unplugged(&host);
+    assert_unplugged(&host);
     send(&host, late);
     host.start_engine_service(&[]);
     let refused = [
@@ -325,13 +325,13 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
     for (grant, code, expected) in refused {
         host.refuses(EngineRequest::LeaseFrom(grant), code, expected);
     }
-    is_unplugged(&host);
+    assert_unplugged(&host);
 
     release(&host, 1);
-    is_plugged(&host);
+    assert_plugged(&host);
     // Revoking gives a server without a lease an expired one.
     revoke(&host, 1);
-    is_unplugged(&host);
+    assert_unplugged(&host);
 }
 
 #[test]
@@ -359,7 +359,7 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
         port(&host)
     ));
     assert_eq!(host.start(1), running(1));
-    is_plugged(&host);
+    assert_plugged(&host);
 
     fs::write(host.client.directory().join("lease-ends.json"), "{").unwrap();
     host.refuses(start(2), ProblemCode::EngineFailed, "lease-ends.json");
@@ -393,10 +393,10 @@ fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     assert_eq!(answer, EngineResponse::Leased { unplugs: false });
     wait_until("the watchdog stops it", || host.running() == [running(1)]);
     revoke(&host, 1);
-    is_unplugged(&host);
+    assert_unplugged(&host);
     host.kill_service();
     reboot(&host);
-    is_unplugged(&host);
+    assert_unplugged(&host);
 }
 
 /// Gives the service a `systemctl` that reports this state of the system.
@@ -426,7 +426,7 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
         EngineResponse::ShutDown { has_stopped: false }
     );
     assert_eq!(host.running(), [running(1), running(2)]);
-    is_plugged(&host);
+    assert_plugged(&host);
 
     set_system_state(&host, "stopping");
     let earlier = grant(HOUR, &[1]);
@@ -561,9 +561,9 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     });
     assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
     wait_until("the claims have lasted", || is_fenced(1));
-    is_unplugged(&host);
+    assert_unplugged(&host);
     watch(&host, None);
-    is_plugged(&host);
+    assert_plugged(&host);
 
     output_of(host.command("nft").arg(
         "table bridge other { chain one { type filter hook forward priority 0; ether type ip drop; }; }",

@@ -34,7 +34,7 @@ const LIFT: &str =
     done; true";
 
 #[derive(Debug, PartialEq)]
-struct Seen {
+struct ObservedLimits {
     processes: String,
     memory_mib: u64,
     /// The swap limit; `None` if the kernel does not count swap.
@@ -50,7 +50,7 @@ fn cgroup_files(host: &Host, names: &str) -> String {
     host.in_cgroups(1, &script).trim().to_owned()
 }
 
-fn seen(host: &Host) -> Seen {
+fn observed_limits(host: &Host) -> ObservedLimits {
     let mib = |names| {
         cgroup_files(host, names)
             .parse::<u64>()
@@ -59,7 +59,7 @@ fn seen(host: &Host) -> Seen {
     };
     let memory_mib = mib("memory.max memory.limit_in_bytes").unwrap_or(0);
     let sum = || mib("memory.memsw.limit_in_bytes").map(|sum| sum.saturating_sub(memory_mib));
-    Seen {
+    ObservedLimits {
         processes: cgroup_files(host, "pids.max"),
         memory_mib,
         swap_mib: mib("memory.swap.max").or_else(sum),
@@ -101,31 +101,31 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     host.start(1);
     let counts_swap =
         !cgroup_files(&host, "memory.swap.max memory.memsw.limit_in_bytes").is_empty();
-    let defaults = Seen {
+    let defaults = ObservedLimits {
         processes: "4096".into(),
         memory_mib: 64,
         swap_mib: counts_swap.then_some(32),
         throttles: 0,
     };
-    let changed = Seen {
+    let changed = ObservedLimits {
         processes: "40".into(),
         memory_mib: 128,
         swap_mib: counts_swap.then_some(8),
         throttles: 2,
     };
-    assert_eq!(seen(&host), defaults);
+    assert_eq!(observed_limits(&host), defaults);
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
         limited(&host, 128),
     ));
-    assert_eq!(seen(&host), changed);
+    assert_eq!(observed_limits(&host), changed);
 
     let output = String::from_utf8(host.session(script(1, LIFT), b"").data).unwrap();
     assert!(
         output.starts_with("40\n") && !output.contains("escaped"),
         "{output}"
     );
-    assert_eq!(seen(&host), changed);
+    assert_eq!(observed_limits(&host), changed);
     let weight = cgroup_files(&host, "cpu.shares cpu.weight");
     assert!(
         ["1024", "100"].contains(&weight.as_str()),
@@ -146,19 +146,19 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     );
 
     reboot_from_inside(&host);
-    wait_until("the changed limits are back", || seen(&host) == changed);
+    wait_until("the changed limits are back", || observed_limits(&host) == changed);
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
         host.definition(1),
     ));
-    assert_eq!(seen(&host), defaults);
+    assert_eq!(observed_limits(&host), defaults);
 
     host.stop(1, 0);
     host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 128)));
     host.kill_service();
     reboot_from_inside(&host);
     assert_eq!(
-        seen(&host),
+        observed_limits(&host),
         changed,
         "the limits of the start need no service"
     );
@@ -229,7 +229,7 @@ fn memory_below_the_use_waits_for_the_next_start() {
         epoch_token(1),
         limited(&host, 24),
     ));
-    let current = seen(&host);
+    let current = observed_limits(&host);
     assert_eq!(
         (
             current.memory_mib,
@@ -240,7 +240,7 @@ fn memory_below_the_use_waits_for_the_next_start() {
     );
     host.stop(1, 0);
     host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 24)));
-    assert_eq!(seen(&host).memory_mib, 24);
+    assert_eq!(observed_limits(&host).memory_mib, 24);
 }
 
 /// The bytes a second to which QEMU limits the reading and the writing of server 1.

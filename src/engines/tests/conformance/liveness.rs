@@ -52,7 +52,7 @@ pub(crate) fn causes(liveness: &ServerLiveness) -> Vec<ExitCause> {
     liveness.endings.iter().map(|ending| ending.cause).collect()
 }
 
-fn tell(host: &Host, line: &str) {
+fn run_in_init(host: &Host, line: &str) {
     let draft = host.inside(1, "draft");
     fs::write(&draft, line).unwrap();
     // The guest cannot remove a file of the host's root.
@@ -76,7 +76,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
         liveness(&host, 1)
             .is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty())
     );
-    tell(&host, "echo cannot go on; exit 3");
+    run_in_init(&host, "echo cannot go on; exit 3");
     let ended = liveness_once(&host, 1, |server| server.ending_count == 1);
     assert_eq!(
         (ended.run_millis, causes(&ended)),
@@ -96,7 +96,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     ];
     for (count, line) in (2..).zip(lines) {
         host.start(1);
-        tell(&host, line);
+        run_in_init(&host, line);
         liveness_once(&host, 1, |server| server.ending_count == count);
     }
     host.start(1);
@@ -144,7 +144,7 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     assert!(before <= liveness(&host, 1).unwrap().run_millis);
 
     let first_init = host.init(1);
-    tell(&host, "busybox reboot -f -n");
+    run_in_init(&host, "busybox reboot -f -n");
     wait_until("it has rebooted", || host.init(1) != first_init);
     let rebooted = liveness_once(&host, 1, |server| server.run_millis.is_some());
     assert!(

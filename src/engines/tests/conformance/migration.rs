@@ -172,7 +172,7 @@ impl Pair {
         has_arrived
     }
 
-    fn suffer(&mut self, step: &[u8], disruption: Disruption) -> bool {
+    fn move_with_disruption(&mut self, step: &[u8], disruption: Disruption) -> bool {
         let [source, target] = &self.hosts;
         self.relay(step, || {
             match disruption {
@@ -231,10 +231,10 @@ fn a_machine_moves_live_or_goes_on_at_its_source() {
     let mut pair = Pair::new();
     let noise = pair.hosts[0].scratch.0.join("counter.raw");
     what_does_not_fit_is_refused(&pair);
-    assert!(!pair.suffer(STEPS[2], Disruption::Cut));
-    assert!(!pair.suffer(STEPS[5], Disruption::SourceService));
-    assert!(!pair.suffer(STEPS[6], Disruption::TargetService));
-    assert!(pair.suffer(STEPS[6], Disruption::SourceService));
+    assert!(!pair.move_with_disruption(STEPS[2], Disruption::Cut));
+    assert!(!pair.move_with_disruption(STEPS[5], Disruption::SourceService));
+    assert!(!pair.move_with_disruption(STEPS[6], Disruption::TargetService));
+    assert!(pair.move_with_disruption(STEPS[6], Disruption::SourceService));
     pair.move_without_a_fault();
     let compare = r#"qemu-img dd -U -f qcow2 -O raw bs=1M if="$1" of="$0.moved"; cmp -i 1024 "$0" "$0.moved""#;
     output_of(
@@ -336,7 +336,7 @@ fn each_side_is_killed_or_cut_off_at_each_message_and_the_machine_runs_once() {
             if step != STEPS[0] || !matches!(disruption, Disruption::TargetQemu) {
                 let must_arrive =
                     step == STEPS[6] && matches!(disruption, Disruption::SourceService);
-                assert_eq!(pair.suffer(step, disruption), must_arrive);
+                assert_eq!(pair.move_with_disruption(step, disruption), must_arrive);
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::host::{
 use crate::machines::empty_disk;
 
 /// NIC 0 is on br9, NIC 1 on br8, and so on. The gateways end in 254 and fe.
-fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunConfig {
+fn definition_with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunConfig {
     let config = |(number, address): &(u8, &str)| {
         let (network, _) = address.rsplit_once(['.', ':']).unwrap();
         let (gateway, length) = if address.contains(':') {
@@ -42,7 +42,7 @@ fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunCo
 }
 
 /// The container's addresses and default routes, as it sees them.
-fn seen(host: &Host) -> String {
+fn addresses_and_routes(host: &Host) -> String {
     let script = "ip -o address | awk '/global/ {print $2, $4}' | sort; (ip route; ip -6 route) | awk '/^default/ {print $3}'";
     host.shell(1, script).trim().replace('\n', ", ")
 }
@@ -65,7 +65,7 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     let change = |addresses: &[(u8, &str)], cpus| {
-        EngineRequest::Reconfigure(epoch_token(1), with(&host, addresses, cpus))
+        EngineRequest::Reconfigure(epoch_token(1), definition_with(&host, addresses, cpus))
     };
     host.refuses(change(&[], None), ProblemCode::Missing, "does not run");
     let first = [
@@ -76,10 +76,10 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
     ];
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        with(&host, &first, Some(150)),
+        definition_with(&host, &first, Some(150)),
     ));
     assert_eq!(
-        seen(&host),
+        addresses_and_routes(&host),
         "eth0 10.9.0.1/24, eth0 10.9.0.2/24, eth0 fd09::1/64, eth1 10.8.0.1/24, 10.9.0.254, fd09::fe"
     );
     for (_, address) in first.iter() {
@@ -97,7 +97,7 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
     );
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        with(&host, &first, Some(150)),
+        definition_with(&host, &first, Some(150)),
     ));
     wait_until("it is plugged in again", || host.reaches("10.8.0.1"));
 
@@ -110,7 +110,7 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
     host.ok(change(&second, Some(50)));
     let changed = "eth0 10.9.0.2/24, eth0 10.9.0.3/24, eth2 fd07::1/64, 10.9.0.254, fd07::fe";
     assert_eq!(
-        seen(&host),
+        addresses_and_routes(&host),
         changed.replace("eth2", "eth0 10.9.0.77/24, eth2")
     );
     wait_until("the new address is announced", || {
@@ -133,15 +133,15 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
     });
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        with(&host, &second, Some(50)),
+        definition_with(&host, &second, Some(50)),
     ));
     assert_eq!(
-        (seen(&host).as_str(), quota(&host), host.running()),
+        (addresses_and_routes(&host).as_str(), quota(&host), host.running()),
         (changed, Some(50_000), vec![running(1)])
     );
 
     host.ok(change(&[], None));
-    assert_eq!((seen(&host).as_str(), quota(&host)), ("", None));
+    assert_eq!((addresses_and_routes(&host).as_str(), quota(&host)), ("", None));
     host.ok(change(&first, None));
     wait_until("a server without a card gets some", || {
         host.reaches("10.8.0.1")
@@ -162,7 +162,7 @@ fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
     host.ok(make_template(epoch_token(1), "busybox"));
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        with(&host, &[(0, "fd09::1")], None),
+        definition_with(&host, &[(0, "fd09::1")], None),
     ));
     wait_until("the server answers", || host.reaches("fd09::1"));
     host.run("ip address add fd09::1/128 dev br9 nodad");
@@ -189,23 +189,23 @@ fn a_nic_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
     host.in_volume(1, prepare);
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        with(&host, &[(0, "10.9.0.1")], None),
+        definition_with(&host, &[(0, "10.9.0.1")], None),
     ));
     assert_eq!(
-        (seen(&host).as_str(), host.running()),
+        (addresses_and_routes(&host).as_str(), host.running()),
         ("ens18 10.9.0.1/24, 10.9.0.254", vec![running(1)])
     );
 
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
-        with(&host, &[(0, "10.9.0.2"), (1, "10.8.0.1")], None),
+        definition_with(&host, &[(0, "10.9.0.2"), (1, "10.8.0.1")], None),
     ));
     let restart =
         "ip address flush dev ens18; ip link set dev ens18 down; SHELL=/bin/sh ifup -f ens18
         ip -o -4 address show dev ens18 | awk '{print $4}'; ip route | awk '/^default/ {print $3}'";
     assert_eq!(host.shell(1, restart), "10.9.0.2/24\n10.9.0.254\n");
     assert_eq!(
-        seen(&host),
+        addresses_and_routes(&host),
         "ens18 10.9.0.2/24, eth1 10.8.0.1/24, 10.9.0.254"
     );
 }
@@ -221,7 +221,7 @@ fn an_address_that_the_guest_refuses_costs_it_no_nic() {
         "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; ip -o link show eth0",
     );
     for _attempt in 0..2 {
-        let config = with(
+        let config = definition_with(
             &host,
             &[(0, "10.9.0.1"), (0, "10.9.0.2"), (1, "fd08::1")],
             None,
@@ -236,7 +236,7 @@ fn an_address_that_the_guest_refuses_costs_it_no_nic() {
         epoch_token(1),
         host.definition(1),
     ));
-    assert_eq!(seen(&host), "eth0 10.9.0.1/24, 10.9.0.254");
+    assert_eq!(addresses_and_routes(&host), "eth0 10.9.0.1/24, 10.9.0.254");
     assert_eq!(
         (host.shell(1, "ip -o link | grep eth[0-9]@"), host.running()),
         (first_nic, vec![running(1)])
@@ -254,7 +254,7 @@ fn a_machine_gets_its_nics_and_processors_at_its_start() {
     ));
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], Some(200)),
+        definition_with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], Some(200)),
     ));
     let line =
         fs::read_to_string(format!("/proc/{}/cmdline", host.process(1, "qemu.pid"))).unwrap();
@@ -276,7 +276,7 @@ fn a_machine_gets_its_nics_and_processors_at_its_start() {
     assert!(host.running()[0].is_impaired);
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], None),
+        definition_with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], None),
     ));
     assert_eq!(
         (["br9", "br8"].map(has_port), host.running()),
@@ -288,7 +288,7 @@ fn a_machine_gets_its_nics_and_processors_at_its_start() {
 }
 
 fn its_gateway_is_asked_for_in_its_name(host: &Host) {
-    let nic = with(host, &[(0, "10.9.0.1")], None).nic.unwrap();
+    let nic = definition_with(host, &[(0, "10.9.0.1")], None).nic.unwrap();
     let reply = || check_health(host, &[(1, HealthProbe::Gateway(nic.clone()))])[0];
     wait_until("the gateway answers", || {
         reply() == HealthCheckResult::Answered

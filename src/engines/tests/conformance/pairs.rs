@@ -23,13 +23,13 @@ struct Pair {
 #[test]
 fn lxc_on_btrfs() {
     require_root!();
-    live(containers(StoreKind::Btrfs));
+    run_life_cycle(containers(StoreKind::Btrfs));
 }
 
 #[test]
 fn lxc_on_zfs() {
     require_root!();
-    live(containers(StoreKind::Zfs));
+    run_life_cycle(containers(StoreKind::Zfs));
 }
 
 /// No guest boots here: `machines` has the test with a kernel.
@@ -48,7 +48,7 @@ fn qemu_on_qcow2() {
         );
         host.start(number);
     };
-    live(Pair {
+    run_life_cycle(Pair {
         host,
         contents: image(&disk),
         mark,
@@ -65,7 +65,7 @@ fn containers(kind: StoreKind) -> Pair {
     }
 }
 
-fn live(
+fn run_life_cycle(
     Pair {
         mut host,
         contents,

@@ -80,7 +80,7 @@ fn count_claims(host: &Host) {
 /// Waits until the filter has caught the claim that a guest makes as it boots, and checks that none
 /// has passed.
 #[track_caller]
-fn has_dropped_the_claim(host: &Host) {
+fn assert_claim_dropped(host: &Host) {
     wait_until("the claim is noted", || {
         host.run("nft list ruleset netdev").contains(FOREIGN)
     });
@@ -111,12 +111,12 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
     count_claims(&host);
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
-    has_dropped_the_claim(&host);
+    assert_claim_dropped(&host);
 
     host.kill_service();
     host.run("nft flush ruleset netdev");
     reboot(&host);
-    has_dropped_the_claim(&host);
+    assert_claim_dropped(&host);
     host.start_engine_service(&[]);
     assert_eq!(host.running(), [running(1)]);
     assert_eq!(

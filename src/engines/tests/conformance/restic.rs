@@ -99,7 +99,7 @@ fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineReques
 }
 
 /// The manifests of the backups that are left after the expired ones are removed.
-fn tidied(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
+fn manifests_after_prune(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
     let EngineResponse::Backups(remaining) = host.ok(tidy(to, expired, true)) else {
         panic!("another answer")
     };
@@ -146,7 +146,7 @@ fn download(from: &RepositoryAccess, backup: u8, path: &str) -> SessionRequest {
 }
 
 /// Runs a script in the host's scratch folder, in which restic needs no options.
-fn by_hand(host: &Host, script: &str) -> String {
+fn run_restic_script(host: &Host, script: &str) -> String {
     let mut shell = Command::new("sh");
     shell
         .args(["-ec", script])
@@ -193,7 +193,7 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
     let repository = folder(&host);
     let files = host.shell(1, &format!("cd /; {LIST}"));
     fs::write(host.volume(1).join("rootfs/root/of-the-host"), "").unwrap();
-    assert_eq!(tidied(&host, &repository, &[]), []);
+    assert_eq!(manifests_after_prune(&host, &repository, &[]), []);
     let EngineResponse::Bytes(bytes) = host.ok(upload(&host, &repository, 1)) else {
         panic!("another answer")
     };
@@ -210,7 +210,7 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
         0
     );
     assert_eq!(
-        by_hand(
+        run_restic_script(
             &host,
             &format!("restic -q restore latest -t out >&2; cd out/rootfs; {LIST}")
         ),
@@ -294,8 +294,8 @@ fn a_state_is_stored_only_if_it_is_whole() {
     cut.0.shutdown(std::net::Shutdown::Write).unwrap();
     assert!(cut.finish().end.is_err());
     host.session(store, state.as_bytes()).bytes();
-    assert_eq!(by_hand(&host, "ls repository/snapshots | wc -l"), "1\n");
-    assert!(by_hand(&host, "restic dump --tag palisade-state latest state") == state);
+    assert_eq!(run_restic_script(&host, "ls repository/snapshots | wc -l"), "1\n");
+    assert!(run_restic_script(&host, "restic dump --tag palisade-state latest state") == state);
 }
 
 #[test]
@@ -304,7 +304,7 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     require_root!();
     let host = with_container(StoreKind::Zfs);
     let repository = folder(&host);
-    let size = || by_hand(&host, "du -sm repository | cut -f1");
+    let size = || run_restic_script(&host, "du -sm repository | cut -f1");
     host.refuses(
         tidy(&repository, &[], false),
         ProblemCode::Missing,
@@ -319,11 +319,11 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     host.shell(1, "rm /large");
     host.ok(upload(&host, &repository, 2));
     assert_eq!(
-        tidied(&host, &repository, &[]),
+        manifests_after_prune(&host, &repository, &[]),
         [*manifest(&host, 1), *manifest(&host, 2)]
     );
     assert!(size().trim().parse::<u32>().unwrap() > 28);
-    assert_eq!(tidied(&host, &repository, &[1, 9]), [*manifest(&host, 2)]);
+    assert_eq!(manifests_after_prune(&host, &repository, &[1, 9]), [*manifest(&host, 2)]);
     assert!(size().trim().parse::<u32>().unwrap() < 10);
     host.refuses(
         restore(&repository, 1, 2),
@@ -344,7 +344,7 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
         ProblemCode::Invalid,
         "password does not open",
     );
-    by_hand(&host, "restic check --read-data");
+    run_restic_script(&host, "restic check --read-data");
 }
 
 #[test]
@@ -394,7 +394,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
 fn an_sftp_server_is_used_only_with_its_own_host_key() {
     require_root!();
     let host = with_container(StoreKind::Btrfs);
-    by_hand(
+    run_restic_script(
         &host,
         "for name in client server; do ssh-keygen -q -t ed25519 -N '' -f $name; done",
     );
@@ -410,7 +410,7 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
         ],
     );
     let access_with = |host_key: &str| {
-        let key = by_hand(&host, "base64 -w0 client");
+        let key = run_restic_script(&host, "base64 -w0 client");
         let host_key = fs::read_to_string(path(host_key)).unwrap();
         let variables = [
             ("SFTP_PRIVATE_KEY", key.as_str()),
@@ -419,7 +419,7 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
         access("sftp://ada@127.0.0.1:8000//pbx", PASSWORD, &variables)
     };
     // restic cannot make a repository through rclone, whose SFTP sessions end without a status.
-    by_hand(&host, "restic -r repository/pbx init");
+    run_restic_script(&host, "restic -r repository/pbx init");
     host.ok(tidy(&access_with("server.pub"), &[], true));
     host.ok(upload(&host, &access_with("server.pub"), 1));
     assert_eq!(
@@ -454,7 +454,7 @@ fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
         "is full",
     );
     host.ok(restore(&repository, 1, 2));
-    assert_eq!(tidied(&host, &repository, &[]), [*manifest(&host, 1)]);
+    assert_eq!(manifests_after_prune(&host, &repository, &[]), [*manifest(&host, 1)]);
 
     let server = serve(&host, &["restic"]);
     let remote = access("rest:http://127.0.0.1:8000/", PASSWORD, &[]);

@@ -368,7 +368,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
     wait_until("it is thawed", || !is_frozen());
     wait_until_it_counts(&host, 1);
     assert!(!has_ended(&program));
-    assert_eq!(rank_of(&program), (0, false));
+    assert_eq!(background_priority_of(&program), (0, false));
     drop(copy);
     wait_until("it is cancelled", || has_ended(&program));
 
@@ -397,7 +397,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
         observed
     });
     assert!(!was_frozen);
-    assert_eq!(rank_of(&program), (10.min(19 - nice_of("self")), true));
+    assert_eq!(background_priority_of(&program), (10.min(19 - nice_of("self")), true));
 }
 
 fn nice_of(process: &str) -> i32 {
@@ -413,7 +413,7 @@ fn nice_of(process: &str) -> i32 {
 }
 
 /// How much nicer than this test a process is, and whether it is in the cgroup of the background.
-fn rank_of(process: &str) -> (i32, bool) {
+fn background_priority_of(process: &str) -> (i32, bool) {
     let cgroups = fs::read_to_string(format!("/proc/{process}/cgroup")).unwrap();
     (
         nice_of(process) - nice_of("self"),

@@ -25,7 +25,7 @@ fn wake(definition: &RunConfig, local: SocketAddr, peer: SocketAddr) -> EngineRe
     )
 }
 
-fn hide(closing_ports: &[u16], seconds: u32) -> EngineRequest {
+fn hide_resets(closing_ports: &[u16], seconds: u32) -> EngineRequest {
     EngineRequest::HideResets(HiddenResets {
         macs: vec![mac(1)],
         closing_ports: closing_ports.to_vec(),
@@ -44,7 +44,7 @@ fn connect(host: &Host, to: &str) -> TcpStream {
     stream
 }
 
-fn heard(mut peer: &TcpStream) -> Result<usize, ErrorKind> {
+fn try_read(mut peer: &TcpStream) -> Result<usize, ErrorKind> {
     peer.read(&mut [0]).map_err(|error| error.kind())
 }
 
@@ -86,14 +86,14 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     let other = connect(&host, "10.9.0.1:22");
     let [to_phone, to_other] = listeners.map(|listener| listener.accept().unwrap().0);
 
-    host.ok(hide(&[5_060], 300));
+    host.ok(hide_resets(&[5_060], 300));
     rustix::net::shutdown(&to_phone, rustix::net::Shutdown::Write).unwrap();
     rustix::net::sockopt::set_socket_linger(&to_phone, Some(Duration::ZERO)).unwrap();
     drop((to_phone, to_other));
-    wait_until("another port's close passes", || heard(&other) == Ok(0));
-    assert_eq!(heard(&phone), Err(ErrorKind::WouldBlock));
+    wait_until("another port's close passes", || try_read(&other) == Ok(0));
+    assert_eq!(try_read(&phone), Err(ErrorKind::WouldBlock));
 
-    host.ok(hide(&[], 0));
+    host.ok(hide_resets(&[], 0));
     let local = phone.peer_addr().unwrap();
     let peer = phone.local_addr().unwrap();
     host.refuses(
@@ -101,10 +101,10 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
         ProblemCode::Invalid,
         "is no address of",
     );
-    host.refuses(hide(&[], 601), ProblemCode::Invalid, "600 s");
+    host.refuses(hide_resets(&[], 601), ProblemCode::Invalid, "600 s");
     wait_until("the phone's connection is reset", || {
         host.ok(wake(&definition, local, peer));
-        heard(&phone) == Err(ErrorKind::ConnectionReset)
+        try_read(&phone) == Err(ErrorKind::ConnectionReset)
     });
     assert_eq!(filtered(&host, 1), []);
 }

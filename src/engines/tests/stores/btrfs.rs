@@ -180,15 +180,15 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
 }
 
 /// A stream whose sender has sent all of it.
-struct Whole<'a>(&'a [u8]);
+struct CompleteStream<'a>(&'a [u8]);
 
-impl Read for Whole<'_> {
+impl Read for CompleteStream<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
         Read::read(&mut self.0, buffer)
     }
 }
 
-impl BufRead for Whole<'_> {
+impl BufRead for CompleteStream<'_> {
     fn fill_buf(&mut self) -> std::io::Result<&[u8]> {
         Ok(self.0)
     }
@@ -198,7 +198,7 @@ impl BufRead for Whole<'_> {
     }
 }
 
-impl Incoming for Whole<'_> {
+impl Incoming for CompleteStream<'_> {
     fn approve(&mut self) -> Result<(), Problem> {
         Ok(())
     }
@@ -285,7 +285,7 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
             };
             let result = host
                 .store
-                .receive(&header, &mut Whole(&stream), &CallContext::default());
+                .receive(&header, &mut CompleteStream(&stream), &CallContext::default());
             assert_eq!(result.is_err(), refusal.is_some(), "{result:?}");
             assert!(
                 result

@@ -41,7 +41,7 @@ async fn faulty(name: &str, kind: StoreKind) -> Host {
 }
 
 /// Makes the next stream with this base fail in the host's store.
-fn spoil(host: &Host, base: u16, pattern: &str) {
+fn fail_next_stream(host: &Host, base: u16, pattern: &str) {
     let folder = host.client.directory();
     match host.store.kind() {
         StoreKind::Qcow2 => drop(sh(&format!(
@@ -63,7 +63,7 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
     a.ship(&b, &shipment(1, None)).await.unwrap();
     for (number, host, pattern) in [(2, &b, "*receive *"), (3, &a, "send *-[pi] *")] {
         let data = a.change(0, &noise(number.into(), 4_096), number);
-        spoil(host, number - 1, pattern);
+        fail_next_stream(host, number - 1, pattern);
         let full = a
             .ship(&b, &shipment(number, Some(number - 1)))
             .await
@@ -87,7 +87,7 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
     // A source of an earlier version sends one stream, and is told to try again if it is corrupt.
     let data = a.change(0, &noise(4, 4_096), 4);
     let step = shipment(4, Some(3));
-    spoil(&b, 3, "*receive *");
+    fail_next_stream(&b, 3, "*receive *");
     for expected in [Err(ProblemCode::CorruptStream), Ok(None)] {
         let (near, far) = connection().await;
         let receiving = streams::receive(&b.client, far, |_| async { Ok(Default::default()) });

@@ -18,7 +18,7 @@ fn root_of(host: &Host) -> String {
 }
 
 /// The full names of the snapshots with this label.
-fn named(host: &Host, label: impl std::fmt::Display) -> String {
+fn snapshots_labelled(host: &Host, label: impl std::fmt::Display) -> String {
     sh(&format!(
         "zfs list -Hr -t snapshot -o name {} | grep '@{label}$' || true",
         root_of(host)
@@ -41,7 +41,7 @@ fn run_tool(host: &Host, round: u16, earlier: &mut usize) {
     let root = root_of(host);
     let last = format!("hourly-{}", round - 1);
     assert_eq!(
-        named(host, &last).lines().count(),
+        snapshots_labelled(host, &last).lines().count(),
         *earlier,
         "the snapshots {last}"
     );
@@ -49,7 +49,7 @@ fn run_tool(host: &Host, round: u16, earlier: &mut usize) {
     if *earlier > 0 {
         sh(&format!("zfs destroy -r {root}@{last}"));
     }
-    *earlier = named(host, format!("hourly-{round}")).lines().count();
+    *earlier = snapshots_labelled(host, format!("hourly-{round}")).lines().count();
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
         a.assert_holds(2, &data);
         a.drop_point(1).await;
         a.drop_point(2).await;
-        let theirs = named(&a, "gone-fishing");
+        let theirs = snapshots_labelled(&a, "gone-fishing");
         let copy = format!("{}/{SERVER}/restored", root_of(&a));
         let read = format!(
             "zfs clone -o mountpoint=/mnt/restored {theirs} {copy}; head -c 5 /mnt/restored/data"
@@ -125,17 +125,17 @@ fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
         for number in 1..=4 {
             host.snapshot(number);
         }
-        let held_snapshot = named(&host, point(1));
+        let held_snapshot = snapshots_labelled(&host, point(1));
         let clone = format!("{}/theirs", root_of(&host));
         sh(&format!(
             "zfs hold backup {held_snapshot}; zfs clone -o mountpoint=none {} {clone}",
-            named(&host, point(2))
+            snapshots_labelled(&host, point(2))
         ));
         for number in 1..=4 {
             host.store.drop_snapshot(SERVER, point(number)).unwrap();
         }
         assert_eq!(
-            (host.points(), named(&host, ".*").lines().count()),
+            (host.points(), snapshots_labelled(&host, ".*").lines().count()),
             (vec![], 2),
             "{}",
             host.contents()

@@ -63,12 +63,12 @@ fn a_changed_byte_is_detected() {
     let other = proof_of("adb");
     let mut forged = lines;
     forged[at] = other[at].clone();
-    refused(
+    assert_refused(
         &signed(forged.clone(), OWN),
         "does not say what its events say",
     );
     forged[at - 1] = other[at - 1].clone();
-    refused(&signed(forged, OWN), "not the sealed ones");
+    assert_refused(&signed(forged, OWN), "not the sealed ones");
 }
 
 #[test]
@@ -82,12 +82,12 @@ fn a_removed_record_is_detected() {
     }
     let at = record_at(&lines, 7);
     lines.remove(at);
-    refused(
+    assert_refused(
         &signed(lines.clone(), OWN),
         "record of the events before it is missing",
     );
     lines.remove(at - 1);
-    refused(&signed(lines, OWN), "not the sealed ones");
+    assert_refused(&signed(lines, OWN), "not the sealed ones");
 }
 
 #[test]
@@ -100,15 +100,15 @@ fn a_swapped_pair_is_detected() {
     }
     let at = record_at(&lines, 7);
     lines[at - 1..at + 3].rotate_left(2);
-    refused(&signed(lines, OWN), "out of place");
+    assert_refused(&signed(lines, OWN), "out of place");
 }
 
 #[test]
 fn a_cut_tail_is_detected() {
     let lines = proof_of("ada");
     for at in 1..lines.len() - 2 {
-        refused(&lines[..at], "a part is missing");
-        let count = |name| lines[..at].iter().filter(|line| is_a(line, name)).count() as u64;
+        assert_refused(&lines[..at], "a part is missing");
+        let count = |name| lines[..at].iter().filter(|line| has_type(line, name)).count() as u64;
         let end = text(&Line::End {
             chapters: count("seal"),
             events: count("event"),
@@ -124,7 +124,7 @@ fn a_cut_tail_is_detected() {
 fn a_forged_anchor_is_detected() {
     let lines = proof_of("ada");
     let other = proof_of("adb");
-    let witness = lines.iter().position(|line| is_a(line, "witness")).unwrap();
+    let witness = lines.iter().position(|line| has_type(line, "witness")).unwrap();
     let seal = chapter::seals(&disk(), Path::new(DATA)).unwrap().remove(0);
     let sign = |seal: &Seal| {
         let key = WitnessKey::from_seed(&[FOREIGN; 32]).unwrap();
@@ -137,7 +137,7 @@ fn a_forged_anchor_is_detected() {
     };
     let mut forged = lines.clone();
     forged[witness] = sign(&seal);
-    refused(&signed(forged, OWN), "no host has announced");
+    assert_refused(&signed(forged, OWN), "no host has announced");
 
     let seal = Seal {
         first_accepted: Timestamp::ZERO,
@@ -152,9 +152,9 @@ fn a_forged_anchor_is_detected() {
         })
     };
     forged[1] = line(&seal);
-    refused(&signed(forged.clone(), OWN), "the signature is wrong");
+    assert_refused(&signed(forged.clone(), OWN), "the signature is wrong");
     forged.remove(witness);
-    refused(
+    assert_refused(
         &signed(forged.clone(), OWN),
         "does not follow the one before it",
     );
@@ -165,7 +165,7 @@ fn a_forged_anchor_is_detected() {
         previous: seal.hash(),
         ..next
     });
-    refused(&signed(forged, OWN), "agreed on another seal");
+    assert_refused(&signed(forged, OWN), "agreed on another seal");
 
     // A completely rewritten log is consistent in itself. Only a seal from elsewhere exposes it.
     assert!(
@@ -181,8 +181,8 @@ fn the_unsealed_part_is_as_safe_as_the_hosts_key() {
     let mut lines = proof_of("ada");
     let at = record_at(&lines, 16);
     lines.drain(at - 1..=at);
-    refused(&lines, "another digest");
-    refused(&signed(lines.clone(), FOREIGN), "no host has announced");
+    assert_refused(&lines, "another digest");
+    assert_refused(&signed(lines.clone(), FOREIGN), "no host has announced");
     assert!(check(&signed(lines, OWN)).is_ok());
 }
 
@@ -303,7 +303,7 @@ fn only_an_event_with_a_secret_can_stand_by_its_hash() {
         other[at - 1].strip_suffix('}').unwrap()
     );
     lines[at] = other[at].clone();
-    refused(&signed(lines, OWN), "columns do not match");
+    assert_refused(&signed(lines, OWN), "columns do not match");
 }
 
 fn proof_of(name: &str) -> Vec<String> {
@@ -339,7 +339,7 @@ fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
     let key = WitnessKey::from_seed(&[seed; 32]).unwrap();
     let signature = Some(hex(&key.sign(&hash)));
     let key = Some(hex(&key.public()));
-    let events = lines.iter().filter(|line| is_a(line, "event")).count() as u64;
+    let events = lines.iter().filter(|line| has_type(line, "event")).count() as u64;
     lines.extend(
         [
             Line::Digest {
@@ -363,7 +363,7 @@ fn check(lines: &[String]) -> Result<Verified, AuditError> {
 }
 
 #[track_caller]
-fn refused(lines: &[String], why: &str) {
+fn assert_refused(lines: &[String], why: &str) {
     let error = check(lines).unwrap_err().to_string();
     assert!(error.contains(why), "{error}");
 }
@@ -375,7 +375,7 @@ fn record_at(lines: &[String], seq: u64) -> usize {
         .unwrap()
 }
 
-fn is_a(line: &str, name: &str) -> bool {
+fn has_type(line: &str, name: &str) -> bool {
     line.starts_with(&format!("{{\"type\":\"{name}\""))
 }
 

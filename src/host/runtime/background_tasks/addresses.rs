@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// another host.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 /// How long an address may be missing, as during a boot or a repair, and still count as the host's.
-const ABSENCE: Duration = Duration::from_secs(600);
+const MAX_ABSENCE: Duration = Duration::from_secs(600);
 
 pub(crate) struct AddressReporter {
     host: Arc<HostHandle>,
@@ -113,7 +113,7 @@ impl AddressReporter {
         let is_kept = |address: &&IpAddr| {
             self.missing
                 .get(address)
-                .is_none_or(|at| !has_moved && now < *at + ABSENCE)
+                .is_none_or(|at| !has_moved && now < *at + MAX_ABSENCE)
         };
         let addresses = BTreeSet::from_iter(
             (row.addresses.iter().filter(is_kept))

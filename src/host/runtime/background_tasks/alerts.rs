@@ -24,11 +24,11 @@ use crate::runtime::sensing::sensor::SensorState;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the alert about a refused clone of a host is shown after the clone's last attempt to
 /// connect.
-const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
+const TWIN_ALERT_DURATION: Duration = Duration::from_secs(3_600);
 
 /// The features that wait for the upgrade of a host of each level, from [`OLDEST_LEVEL`] to the one
 /// below [`LEVEL`]. Each sentence continues "Until it is upgraded,".
-const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] =
+const WAITING_FEATURES: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] =
     ["a takeover does not send the last changes first, and backups are not kept by their age"];
 
 /// The description of a problem, and its remedy.
@@ -70,7 +70,7 @@ impl BackgroundTask for AlertTask {
             })
         });
         let version_alerts = cluster.hosts.iter().filter_map(|host| {
-            let (trouble, remedy) = held_up_by(host.status.as_ref()?.level, &HELD_UP)?;
+            let (trouble, remedy) = old_version_alert(host.status.as_ref()?.level, &WAITING_FEATURES)?;
             Some(Danger {
                 host: host.id,
                 kind: AlertKind::Version,
@@ -82,7 +82,7 @@ impl BackgroundTask for AlertTask {
             local
                 .chain(self.twins())
                 .chain(version_alerts)
-                .take(Danger::MOST),
+                .take(Danger::MAX_PER_HOST),
         );
         let about_this = cluster
             .dangers()
@@ -178,7 +178,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
             .twins
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        twins.retain(|_, (_, seen_at)| now < *seen_at + TWIN_SHOWN);
+        twins.retain(|_, (_, seen_at)| now < *seen_at + TWIN_ALERT_DURATION);
         let danger = |(host, (source, _)): (&HostId, &(IpAddr, Duration))| Danger {
             host: *host,
             kind: AlertKind::Twin,
@@ -203,7 +203,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 }
 
 /// Builds the alert that lists the features which wait for the upgrade of a host at this level.
-fn held_up_by(level: Level, sentences: &[&str]) -> Option<AlertText> {
+fn old_version_alert(level: Level, sentences: &[&str]) -> Option<AlertText> {
     let Some(row) = level.get().checked_sub(OLDEST_LEVEL.get()) else {
         return Some((
             "its version is too old, so newer hosts refuse it".to_owned(),
@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn an_older_host_is_named_with_what_waits_for_it_or_with_the_way_to_upgrade_it() {
-        let alert_for = |level| held_up_by(Level::new(level), &["there are no sites"]);
+        let alert_for = |level| old_version_alert(Level::new(level), &["there are no sites"]);
         let oldest = OLDEST_LEVEL.get();
         assert!(alert_for(oldest - 1).unwrap().1.ends_with(TOO_OLD));
         assert!(
@@ -237,7 +237,7 @@ mod tests {
                 .ends_with("Until it is upgraded, there are no sites")
         );
         assert_eq!(
-            [alert_for(oldest + 1), held_up_by(LEVEL, &HELD_UP)],
+            [alert_for(oldest + 1), old_version_alert(LEVEL, &WAITING_FEATURES)],
             [None, None]
         );
     }

@@ -21,7 +21,7 @@ pub(crate) struct CountryBlocks {
     firewall_handle: FirewallHandle,
     known: GeoInputs,
     /// The countries in the customers' rules, and the database from which their networks were read.
-    of_customers: (Named, Option<FileDigest>),
+    of_customers: (CountrySet, Option<FileDigest>),
     /// When to count again, by the monotonic clock.
     next_count: Duration,
 }
@@ -32,7 +32,7 @@ struct Lookup {
 }
 
 /// A set of countries, in which `None` means all countries of the database.
-type Named = std::collections::BTreeSet<Option<log_format::event::Country>>;
+type CountrySet = std::collections::BTreeSet<Option<log_format::event::Country>>;
 
 /// What the blocked networks depend on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +82,7 @@ impl BackgroundTask for CountryBlocks {
                 );
             }
         }
-        let countries = self.lookup.named_by_customers();
+        let countries = self.lookup.customer_countries();
         let database = if countries.is_empty() {
             None
         } else {
@@ -134,7 +134,7 @@ impl Lookup {
 
     /// The countries in the customers' rules. A customer that allows some countries drops all other
     /// known ones.
-    fn named_by_customers(&self) -> Named {
+    fn customer_countries(&self) -> CountrySet {
         let views = self.host.views();
         let chosen = views
             .compute
@@ -146,7 +146,7 @@ impl Lookup {
             .collect()
     }
 
-    fn networks_of(&self, countries: Named) -> actuators::firewall::CountryNetworks {
+    fn networks_of(&self, countries: CountrySet) -> actuators::firewall::CountryNetworks {
         let Some(database) = self.geo.now().database else {
             return Default::default();
         };

@@ -19,7 +19,7 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The interval between runs once nothing is left to do.
-const REST: Duration = Duration::from_secs(86_400);
+const IDLE_INTERVAL: Duration = Duration::from_secs(86_400);
 
 pub(crate) struct EarlierChoices {
     host: Arc<HostHandle>,
@@ -88,7 +88,7 @@ impl BackgroundTask for EarlierChoices {
             return BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"));
         }
         BackgroundTaskOutcome::ok(if self.is_done() {
-            Next::After(REST)
+            Next::After(IDLE_INTERVAL)
         } else {
             Next::OnLogOrAfter(POLL_INTERVAL)
         })

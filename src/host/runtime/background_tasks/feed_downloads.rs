@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use actuators::fetch::{Fetched, Fetcher, Outside, Reason, Version, Wanted};
+use actuators::fetch::{Fetched, Fetcher, Outside, Reason, Version, FetchRequest};
 use api::ports::RunsOn;
 use config::{Config, SharedKey};
 use hyper::StatusCode;
@@ -30,14 +30,14 @@ use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 /// How often to check for feeds that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long one feed may download without a pause. Other feeds wait meanwhile.
-const WITHIN: Duration = Duration::from_secs(60);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// How many pages are requested in a row before a pause. APIBan limits the requests within a few
 /// minutes.
 const PAGES_IN_A_ROW: usize = 10;
 /// The pause after `PAGES_IN_A_ROW` pages.
-const BETWEEN_ROWS: Duration = Duration::from_secs(150);
+const PAUSE_BETWEEN_BATCHES: Duration = Duration::from_secs(150);
 /// Maximum pages of a feed: 100,000 addresses of APIBan, which has some thousands.
-const MOST_PAGES: usize = 400;
+const MAX_PAGES: usize = 400;
 
 /// What the leader remembers of a feed between two downloads.
 #[derive(Default)]
@@ -49,9 +49,9 @@ struct DownloadState {
     /// The end of a provider's `Retry-After`. It also applies after a user has asked for a refresh.
     wait: Option<Timestamp>,
     /// The version of the last downloaded file and its result. A failure does not clear it.
-    came: Option<(Version, FeedRefreshed)>,
+    last_download: Option<(Version, FeedRefreshed)>,
     /// A paused download.
-    begun: Option<Download>,
+    paused_download: Option<Download>,
 }
 
 /// The pages of one download so far.
@@ -61,7 +61,7 @@ struct Download {
     pages: Pages,
     count: usize,
     /// When to resume; `None`: when the feed is due again.
-    goes_on: Option<Timestamp>,
+    resume_at: Option<Timestamp>,
 }
 
 /// Background task that downloads feeds that are due.
@@ -71,7 +71,7 @@ pub(crate) struct FeedDownloadTask {
     vault: Vault,
     outside: Outside,
     keys: BTreeMap<String, SharedKey>,
-    tried: BTreeMap<Text, DownloadState>,
+    download_states: BTreeMap<Text, DownloadState>,
     /// The Raft term in which this host leads, and when its leadership began.
     leader_since: Option<(Option<Term>, Timestamp)>,
 }
@@ -94,10 +94,10 @@ impl BackgroundTask for FeedDownloadTask {
             .iter()
             .map(|(name, feed)| (name.clone(), feed.clone()))
             .collect();
-        self.tried
+        self.download_states
             .retain(|name, state| feeds.get(name).is_some_and(|feed| feed.url == state.url));
         for (name, feed) in &feeds {
-            let mut state = self.tried.remove(name).unwrap_or_default();
+            let mut state = self.download_states.remove(name).unwrap_or_default();
             if state.asked_at != feed.asked_at {
                 state = DownloadState {
                     asked_at: feed.asked_at,
@@ -107,7 +107,7 @@ impl BackgroundTask for FeedDownloadTask {
                 };
             }
             state.wait = state.wait.max(feed.waits_until());
-            let resume_at = state.begun.as_ref().and_then(|paused| paused.goes_on);
+            let resume_at = state.paused_download.as_ref().and_then(|paused| paused.resume_at);
             if resume_at
                 .or(feed.due(state.at, leader_since.1))
                 .is_some_and(|due| due <= self.now())
@@ -118,7 +118,7 @@ impl BackgroundTask for FeedDownloadTask {
                     self.record(name, feed, result).await;
                 }
             }
-            self.tried.insert(name.clone(), state);
+            self.download_states.insert(name.clone(), state);
         }
         BackgroundTaskOutcome::ok(if feeds.is_empty() {
             Next::OnLog
@@ -143,7 +143,7 @@ impl FeedDownloadTask {
             vault,
             outside,
             keys,
-            tried: BTreeMap::new(),
+            download_states: BTreeMap::new(),
             leader_since: None,
         }
     }
@@ -183,14 +183,14 @@ impl FeedDownloadTask {
             url: url.to_owned(),
             pages: Pages::default(),
             count: 0,
-            goes_on: None,
+            resume_at: None,
         };
-        let mut download = state.begun.take().unwrap_or_else(new_download);
+        let mut download = state.paused_download.take().unwrap_or_else(new_download);
         let began = self.now();
-        let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| BETWEEN_ROWS);
+        let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| PAUSE_BETWEEN_BATCHES);
         for _ in 0..PAGES_IN_A_ROW {
             let cached = state
-                .came
+                .last_download
                 .as_ref()
                 .filter(|(_, cached)| download.count == 0 && self.files.has(&cached.file));
             let known_version = cached
@@ -213,8 +213,8 @@ impl FeedDownloadTask {
                 }) => {
                     state.wait =
                         retry_after.and_then(|header| provider::retry_after(&header, self.now()));
-                    state.begun = Some(Download {
-                        goes_on: None,
+                    state.paused_download = Some(Download {
+                        resume_at: None,
                         ..download
                     });
                     let reason = format!("the server says {status}");
@@ -223,7 +223,7 @@ impl FeedDownloadTask {
                         |until| provider::with_wait(&reason, until),
                     ));
                 }
-                Err(reason) => return Err(self.explained(&download.url, &reason)),
+                Err(reason) => return Err(self.describe_failure(&download.url, &reason)),
             };
             let next;
             (download, next) = self.read(name, download, bytes).await?;
@@ -235,19 +235,19 @@ impl FeedDownloadTask {
                     None
                 };
                 let refreshed = self.store(name.clone(), download.pages).await?;
-                state.came = version.map(|version| (version, refreshed.clone()));
+                state.last_download = version.map(|version| (version, refreshed.clone()));
                 return Ok(Some(refreshed));
             };
-            if download.count >= MOST_PAGES {
-                return Err(format!("it has more than {MOST_PAGES} pages"));
+            if download.count >= MAX_PAGES {
+                return Err(format!("it has more than {MAX_PAGES} pages"));
             }
             download.url = next;
-            if self.now().since(began) > WITHIN {
+            if self.now().since(began) > DOWNLOAD_TIMEOUT {
                 break;
             }
         }
-        state.begun = Some(Download {
-            goes_on: Some(self.now().after(pause)),
+        state.paused_download = Some(Download {
+            resume_at: Some(self.now().after(pause)),
             ..download
         });
         Ok(None)
@@ -272,10 +272,10 @@ impl FeedDownloadTask {
             self.outside.clone(),
             self.exempt_networks().iter().map(IpNet::addr),
         );
-        let wanted = Wanted {
+        let wanted = FetchRequest {
             url: &url,
             max_bytes: MAX_FILE_BYTES,
-            within: WITHIN,
+            within: DOWNLOAD_TIMEOUT,
             known: Some(known),
         };
         Ok(fetcher.fetch(wanted).await.map_err(|error| error.reason))
@@ -290,7 +290,7 @@ impl FeedDownloadTask {
     }
 
     /// Formats the reason of a failure for the log, without the API key.
-    fn explained(&self, url: &str, reason: &Reason) -> String {
+    fn describe_failure(&self, url: &str, reason: &Reason) -> String {
         match (self.key(url), reason) {
             (Some(_), Reason::Redirect(_)) => {
                 "the server leads to another host; give the URL where the file is".into()

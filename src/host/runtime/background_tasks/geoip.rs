@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actuators::fetch::{self, FetchError, Fetched, Fetcher, Reason, Wanted};
+use actuators::fetch::{self, FetchError, Fetched, Fetcher, Reason, FetchRequest};
 use actuators::geo::{Database, Geo, installed};
 use api::ports::{GeoDatabase, GeoSource, OnSuspiciousDatabase};
 use chrono::{DateTime, Months, Utc};
@@ -29,9 +29,9 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a persistent problem is logged again.
 const REMIND_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// How long a download may take: 4 MB over a slow line.
-const FETCH_WITHIN: Duration = Duration::from_secs(120);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(120);
 /// Placeholder for year and month in a URL.
-const MONTH: &str = "{month}";
+const MONTH_PLACEHOLDER: &str = "{month}";
 
 /// Background task that loads the chosen GeoIP database. Until the cluster has chosen one, the host
 /// uses the database from its configuration or from the operating system.
@@ -39,7 +39,7 @@ pub(crate) struct GeoIpTask {
     chosen: Arc<ChosenDatabase>,
     /// The last attempt to load a database: the chosen file, whether this host had it, and the
     /// time.
-    tried: Option<(Option<(SharedFile, bool)>, Duration)>,
+    last_attempt: Option<(Option<(SharedFile, bool)>, Duration)>,
     /// When to log a persistent problem again; `None` while there is none.
     reminder: Option<Duration>,
 }
@@ -65,7 +65,7 @@ impl GeoIpTask {
         chosen.load_chosen();
         Self {
             chosen: Arc::new(chosen),
-            tried: None,
+            last_attempt: None,
             reminder: None,
         }
     }
@@ -89,8 +89,8 @@ impl BackgroundTask for GeoIpTask {
         let attempt = wanted.map(|file| (file, self.chosen.files.has(&file)));
         let is_recent_attempt =
             |(before, at): &(_, Duration)| *before == attempt && now < *at + RETRY_INTERVAL;
-        if !self.tried.as_ref().is_some_and(is_recent_attempt) {
-            self.tried = Some((attempt, now));
+        if !self.last_attempt.as_ref().is_some_and(is_recent_attempt) {
+            self.last_attempt = Some((attempt, now));
             let chosen = Arc::clone(&self.chosen);
             let _ = tokio::task::spawn_blocking(move || chosen.load_chosen()).await; // The next run retries it.
         }
@@ -155,7 +155,7 @@ impl ChosenDatabase {
         if !problem.is_empty() && problem != self.geo.now().problem {
             tracing::warn!(problem, "countries");
         }
-        self.geo.tell(problem);
+        self.geo.set_problem(problem);
     }
 
     fn open(&self, file: SharedFile) -> anyhow::Result<Database> {
@@ -226,10 +226,10 @@ impl DatabaseValidator {
     /// Downloads this month's database, or last month's if this month's is not published yet.
     async fn fetch(&self, now: Timestamp) -> Result<Vec<u8>, FetchError> {
         let get = |url: String| async move {
-            let wanted = Wanted {
+            let wanted = FetchRequest {
                 url: &url,
                 max_bytes: MAX_COUNTRIES_BYTES,
-                within: FETCH_WITHIN,
+                within: FETCH_TIMEOUT,
                 known: None,
             };
             self.fetcher
@@ -237,11 +237,11 @@ impl DatabaseValidator {
                 .fetch(wanted)
                 .await
         };
-        let fetched = match get(dated(&self.url, now, 0)).await {
+        let fetched = match get(url_for_month(&self.url, now, 0)).await {
             Err(FetchError {
                 reason: Reason::Status(StatusCode::NOT_FOUND),
                 ..
-            }) if self.url.contains(MONTH) => get(dated(&self.url, now, 1)).await?,
+            }) if self.url.contains(MONTH_PLACEHOLDER) => get(url_for_month(&self.url, now, 1)).await?,
             fetched => fetched?,
         };
         match fetched {
@@ -304,13 +304,13 @@ fn refusal(code: &str, field: Option<&str>, detail: String) -> Refusal {
 
 /// Replaces the month placeholder in a URL with the month that was `months_ago` months before
 /// `now`.
-fn dated(url: &str, now: Timestamp, months_ago: u32) -> String {
+fn url_for_month(url: &str, now: Timestamp, months_ago: u32) -> String {
     let seconds = i64::try_from(now.since(Timestamp::ZERO).as_secs()).unwrap_or_default();
     let date: Option<DateTime<Utc>> = DateTime::from_timestamp(seconds, 0);
     let date = date
         .and_then(|now| now.checked_sub_months(Months::new(months_ago)))
         .unwrap_or_default();
-    url.replace(MONTH, &date.format("%Y-%m").to_string())
+    url.replace(MONTH_PLACEHOLDER, &date.format("%Y-%m").to_string())
 }
 
 #[cfg(test)]
@@ -322,15 +322,15 @@ mod tests {
         let january = Timestamp::from_seconds(1_768_435_200); // 2026-01-15
         let url = "https://example.net/{month}.mmdb.gz";
         assert_eq!(
-            dated(url, january, 0),
+            url_for_month(url, january, 0),
             "https://example.net/2026-01.mmdb.gz"
         );
         assert_eq!(
-            dated(url, january, 1),
+            url_for_month(url, january, 1),
             "https://example.net/2025-12.mmdb.gz"
         );
         assert_eq!(
-            dated("https://example.net/a", january, 1),
+            url_for_month("https://example.net/a", january, 1),
             "https://example.net/a"
         );
     }

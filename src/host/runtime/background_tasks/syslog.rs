@@ -30,13 +30,13 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// The file that stores the index of the first undelivered entry.
-const POSITION: &str = "syslog-position";
+const POSITION_FILE: &str = "syslog-position";
 /// The timeout for delivering one batch, which may have several megabytes.
-const DELIVER_WITHIN: Duration = Duration::from_secs(60);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to wait, on top of the handshake's duration, for a server to refuse this client. Such a
 /// server closes the connection after the handshake. Without the wait, its close would be mistaken
 /// for the acknowledgement of the batch.
-const REFUSES_WITHIN: Duration = Duration::from_millis(100);
+const REFUSAL_WAIT: Duration = Duration::from_millis(100);
 /// The pause after a failure doubles from one second up to this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 
@@ -92,7 +92,7 @@ impl Syslog {
             Some(next) => next,
             // If the file is damaged, start from the first entry: repeating records is better than
             // skipping any.
-            None => LogIndex::new(data.text(POSITION)?.trim().parse().unwrap_or(1)),
+            None => LogIndex::new(data.text(POSITION_FILE)?.trim().parse().unwrap_or(1)),
         };
         let since = kept_since(
             self.host.views().accounts.audit_days(),
@@ -121,13 +121,13 @@ impl Syslog {
             .map(|record| frames(record, sealed_upto, *format, &self.sender))
             .collect();
         if !batch.is_empty() {
-            let delivered = timeout(DELIVER_WITHIN, deliver(&self.config, &batch)).await;
+            let delivered = timeout(DELIVERY_TIMEOUT, deliver(&self.config, &batch)).await;
             let delivered = delivered.context("the server does not answer").flatten();
             delivered.with_context(|| format!("send to {} port {port}", server.to_str()))?;
         }
         self.next = Some(reached);
         if !batch.is_empty() {
-            spawn_blocking(move || data.replace(POSITION, &format!("{reached}\n"))).await??;
+            spawn_blocking(move || data.replace(POSITION_FILE, &format!("{reached}\n"))).await??;
         }
         Ok(if next.is_some() {
             Next::After(Duration::ZERO)
@@ -151,7 +151,7 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
         .connect(config.server.clone(), tcp)
         .await
         .context("set up TLS 1.3")?;
-    let duration = began.elapsed() + REFUSES_WITHIN;
+    let duration = began.elapsed() + REFUSAL_WAIT;
     let mut ignored = io::sink();
     stream.write_all(batch.as_bytes()).await?;
     stream.flush().await?;

@@ -12,7 +12,7 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval between runs once nothing is left to do.
-const REST: Duration = Duration::from_secs(86_400);
+const IDLE_INTERVAL: Duration = Duration::from_secs(86_400);
 
 pub(crate) struct DefaultTimeZone {
     pub(crate) host: Arc<HostHandle>,
@@ -60,7 +60,7 @@ impl BackgroundTask for DefaultTimeZone {
             self.command(zone)
         };
         let Some((caller, body)) = command else {
-            return BackgroundTaskOutcome::ok(Next::After(REST));
+            return BackgroundTaskOutcome::ok(Next::After(IDLE_INTERVAL));
         };
         if self.may_write() {
             // The next run checks whether the command took effect.

@@ -30,7 +30,7 @@ const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a start waits for the check of its server's snapshots.
 const LONGEST_CHECK_BEFORE_START: Duration = Duration::from_secs(2);
 /// For this long after its own start, a host asks the standby hosts before it starts a server.
-const BOOT_LASTS: Duration = Duration::from_secs(300);
+const BOOT_PERIOD: Duration = Duration::from_secs(300);
 /// How often the calls of a server are counted while a task waits for a moment without one.
 const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
 /// How many counts in a row must find no call. The sensors report calls twice a second, so a
@@ -40,7 +40,7 @@ const IDLE_COUNTS: u32 = 10;
 /// Runs an action, and submits the report that it returns, unless the reconciler does.
 pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
     if let (ActionKey::Power(server), true) = (&planned.name, planned.is_restart)
-        && engines::since_boot() < engines.started + BOOT_LASTS
+        && engines::since_boot() < engines.started + BOOT_PERIOD
         && engines.runs_elsewhere(*server).await
     {
         return None;
@@ -102,7 +102,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
     if planned.name.is_batched() {
         return Some(report);
     }
-    let report = with_size(engines, within_level(engines, report)).await;
+    let report = with_size(engines, adapt_to_cluster_level(engines, report)).await;
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.
     let max_attempts = if matches!(planned.name, ActionKey::Power(_)) {
@@ -121,7 +121,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
 
 /// Adapts a report to the cluster's level, since an older host cannot decode the report that a
 /// server was reached.
-fn within_level(engines: &EngineHost, mut report: Report) -> Report {
+fn adapt_to_cluster_level(engines: &EngineHost, mut report: Report) -> Report {
     if let Report::Step {
         result: result @ Ok(Output::Reached),
         ..
@@ -284,7 +284,7 @@ async fn send_engine_request(
 ) -> Result<EngineResponse, Problem> {
     add_secrets(engines, planned, &mut engine_request, secret).await?;
     if planned.uses_volume_of().is_some() {
-        notice_older_disk(engines, planned).await?;
+        check_for_lost_snapshots(engines, planned).await?;
     } else if let Some(server) = engine_request.snapshot_owner() {
         // Report lost snapshots first, which also fails any task that needs one of them.
         drop(engines.report_lost_snapshots(server).await);
@@ -392,13 +392,13 @@ async fn send_both(
     second: &EngineRequest,
 ) -> Result<EngineResponse, Problem> {
     drop(engines.client.execute(first.clone()).await);
-    notice_older_disk(engines, planned).await?;
+    check_for_lost_snapshots(engines, planned).await?;
     engines.client.execute(second.clone()).await
 }
 
 /// Reports lost snapshots before a volume is used. No copy is made until the log has the report,
 /// since a copy could overwrite newer data. A start overwrites nothing, so it proceeds.
-async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Result<(), Problem> {
+async fn check_for_lost_snapshots(engines: &EngineHost, planned: &PlannedAction) -> Result<(), Problem> {
     let Some(server) = planned.uses_volume_of() else {
         return Ok(());
     };

@@ -36,7 +36,7 @@ impl BackgroundTask for AloneTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(INTERVAL);
-        self.prepare().await.map_or_else(
+        self.sync_startable_list().await.map_or_else(
             |problem| BackgroundTaskOutcome::failed(next, problem),
             |()| BackgroundTaskOutcome::ok(next),
         )
@@ -128,7 +128,7 @@ impl AloneTask {
         ))
     }
 
-    async fn prepare(&mut self) -> Result<(), String> {
+    async fn sync_startable_list(&mut self) -> Result<(), String> {
         let Some((request, list)) = self.request() else {
             return Ok(());
         };

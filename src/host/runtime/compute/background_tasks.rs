@@ -153,7 +153,7 @@ impl BackgroundTask for LeaseTask {
 pub(crate) struct ScheduleTask {
     pub(crate) engines: Arc<EngineHost>,
     /// The state's revision and the monotonic time at which `Report::Due` was last submitted.
-    pub(crate) asked: (u64, Duration),
+    pub(crate) last_due_report: (u64, Duration),
     /// The state's revision and the monotonic time of the last poll of the schedules and tasks.
     pub(crate) last_poll: (u64, Duration),
 }
@@ -181,10 +181,10 @@ impl BackgroundTask for ScheduleTask {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(second / 2));
         }
         let next = Next::OnLogOrAfter(second);
-        if revision == self.asked.0 && now.monotonic < self.asked.1 + second {
+        if revision == self.last_due_report.0 && now.monotonic < self.last_due_report.1 + second {
             return BackgroundTaskOutcome::ok(next);
         }
-        self.asked = (revision, now.monotonic);
+        self.last_due_report = (revision, now.monotonic);
         self.engines.report(Report::Due).await.map_or_else(
             |problem| BackgroundTaskOutcome::failed(next, problem),
             |()| BackgroundTaskOutcome::ok(next),

@@ -21,7 +21,7 @@ use super::host::EngineHost;
 /// The purpose under which a certificate and its key are encrypted.
 const CERTIFICATE: &str = "key of a certificate";
 /// How long a session in a guest may take. A guest is not trusted, so its output is limited too.
-const SESSION_TIME: Duration = Duration::from_secs(60);
+const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_OUTPUT_BYTES: usize = 8 << 10;
 /// The most characters of an error in the log.
 const MAX_ERROR_CHARACTERS: usize = 600;
@@ -34,7 +34,7 @@ fn one_line(error: &str) -> String {
         .collect()
 }
 
-fn script(server: ServerId, text: &str) -> SessionRequest {
+fn shell_request(server: ServerId, text: &str) -> SessionRequest {
     SessionRequest::Exec(
         server,
         Exec {
@@ -82,7 +82,7 @@ impl EngineHost {
                 output.truncate(MAX_OUTPUT_BYTES);
             }
         };
-        timeout(SESSION_TIME, running)
+        timeout(SESSION_TIMEOUT, running)
             .await
             .ok()
             .context("a command has not ended within a minute")?

@@ -111,7 +111,7 @@ pub(crate) struct EngineHost {
     /// ran.
     pub(super) reached_before_update: Mutex<BTreeSet<TaskId>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
-    surveying: tokio::sync::Mutex<()>,
+    capability_query_lock: tokio::sync::Mutex<()>,
     /// The networks whose bridge has had an uplink. The lock is held while bridges are reported.
     pub(super) reporting_bridges: tokio::sync::Mutex<BTreeSet<String>>,
     /// The fence agent's latest verdict on each network's gateway.
@@ -151,7 +151,7 @@ impl EngineHost {
             progress: Mutex::default(),
             reached_before_update: Mutex::default(),
             due_commands: Mutex::default(),
-            surveying: tokio::sync::Mutex::default(),
+            capability_query_lock: tokio::sync::Mutex::default(),
             reporting_bridges: tokio::sync::Mutex::default(),
         }
     }
@@ -226,7 +226,7 @@ impl EngineHost {
     /// Queries the engine service's capabilities and reports changes to the log. Returns whether
     /// the service answered.
     pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
-        let _guard = self.surveying.lock().await;
+        let _guard = self.capability_query_lock.lock().await;
         let Ok(EngineResponse::Capabilities(capabilities)) =
             self.query(EngineRequest::Capabilities).await
         else {

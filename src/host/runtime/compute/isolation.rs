@@ -78,7 +78,7 @@ impl IsolationTask {
     }
 
     async fn isolate_and_report(&mut self) -> Result<(), String> {
-        let isolation = self.wanted();
+        let isolation = self.wanted_isolation();
         let host = Arc::clone(&self.engines.host);
         let is_unguarded = host.views().compute.is_unguarded(host.identity.host);
         let guard = if is_unguarded {
@@ -148,7 +148,7 @@ impl IsolationTask {
     }
 
     async fn services_in_use(&self) -> Result<Option<Vec<(IpAddr, SocketAddr)>>, String> {
-        let request = EngineRequest::ServicesInUse(self.guard(&self.wanted()));
+        let request = EngineRequest::ServicesInUse(self.guard(&self.wanted_isolation()));
         let answer = self
             .engines
             .query(request)
@@ -207,7 +207,7 @@ impl IsolationTask {
         self.reported = dropped;
     }
 
-    fn wanted(&self) -> Isolation {
+    fn wanted_isolation(&self) -> Isolation {
         let host = &self.engines.host;
         let (peer_port, console_port) = self.engines.own_ports;
         let peers = host.peers();

@@ -19,7 +19,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The manifests that were sent to the engine service.
 #[derive(Default, Clone)]
-struct Written {
+struct SentManifests {
     volumes: BTreeMap<ServerId, (String, Epoch, Manifest)>,
     /// The snapshots whose manifest was sent. Their ids are enough, since such a manifest never
     /// changes.
@@ -28,7 +28,7 @@ struct Written {
 
 pub(crate) struct ManifestTask {
     engines: Arc<EngineHost>,
-    written: Written,
+    written: SentManifests,
     /// The revision of the cluster's state that `written` is for.
     revision: Option<u64>,
     /// The monotonic time at which `written` was last empty.
@@ -39,16 +39,16 @@ impl ManifestTask {
     pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
         Self {
             engines,
-            written: Written::default(),
+            written: SentManifests::default(),
             revision: None,
             begun_at: Duration::ZERO,
         }
     }
 
     /// Returns the manifests that the pools should have, and the subset that must still be sent.
-    fn plan(&self, manifests: Manifests<'_>) -> (Written, Vec<(String, Manifest)>) {
+    fn plan(&self, manifests: Manifests<'_>) -> (SentManifests, Vec<(String, Manifest)>) {
         let host = self.engines.local_host_id();
-        let mut wanted = Written::default();
+        let mut wanted = SentManifests::default();
         let mut unsent = Vec::new();
         let mut is_new = |point, pool: &String| {
             // `&` instead of `&&`: the point is added to `wanted` even if it was sent before.
@@ -89,7 +89,7 @@ impl BackgroundTask for ManifestTask {
         let next = Next::OnLogOrAfter(REPEAT_INTERVAL);
         let now = host.clocks.now().monotonic;
         if self.begun_at + REPEAT_INTERVAL <= now {
-            self.written = Written::default();
+            self.written = SentManifests::default();
             self.revision = None;
             self.begun_at = now;
         }

@@ -23,7 +23,7 @@ const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the target's service has for its last frames once the source has ended.
 const LAST_FRAMES_TIMEOUT: Duration = Duration::from_secs(30);
 
-fn broken() -> Problem {
+fn connection_ended() -> Problem {
     Problem::new(
         ProblemCode::TargetUnreachable,
         "the connection to the machine's host has ended",
@@ -55,7 +55,7 @@ impl EngineHost {
                 )
             }),
             Ok(Some(Frame::Failed(problem))) => Err(problem),
-            Ok(_) | Err(_) => Err(broken()),
+            Ok(_) | Err(_) => Err(connection_ended()),
         }
     }
 
@@ -87,7 +87,7 @@ impl EngineHost {
         if matches!(answer, EngineResponse::Arrived(Some(_))) {
             Ok(answer)
         } else {
-            Err(relayed.err().unwrap_or_else(broken))
+            Err(relayed.err().unwrap_or_else(connection_ended))
         }
     }
 
@@ -119,7 +119,7 @@ impl EngineHost {
             forward(&mut source.output, &target.input, count).await?;
             timeout(LAST_FRAMES_TIMEOUT, pending())
                 .await
-                .map_err(|_| broken())
+                .map_err(|_| connection_ended())
         };
         tokio::select! {
             result = from_source => result,
@@ -176,7 +176,7 @@ async fn forward(
             }
             Some(Frame::Exit(_)) => return Ok(()),
             Some(Frame::Failed(problem)) => return Err(problem),
-            Some(_) | None => return Err(broken()),
+            Some(_) | None => return Err(connection_ended()),
         }
     }
 }

@@ -20,12 +20,12 @@ use super::host::EngineHost;
 use crate::runtime::locks::lock;
 
 /// The pause between two health checks. The phones are woken only after the last check.
-const ASK_INTERVAL: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a VM may take to answer after a live move, in which it does not boot.
-const LIVE_LIMIT: Duration = Duration::from_secs(45);
+const LIVE_MOVE_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// The log's data about a server that is being moved.
-struct Moved {
+struct MovedServer {
     server: ServerId,
     addresses: Vec<IpAddr>,
     check: HealthProbe,
@@ -36,7 +36,7 @@ struct Moved {
 
 impl EngineHost {
     /// The server that a task moves; `None` if it is gone, or switched off.
-    fn moved_by(&self, task: TaskId) -> Option<Moved> {
+    fn server_moved_by(&self, task: TaskId) -> Option<MovedServer> {
         let compute = &self.host.views().compute;
         let task = compute.task(task)?;
         let server = compute
@@ -45,11 +45,11 @@ impl EngineHost {
         let answered_unknown_sources = task.output_of(Step::CheckService) == Some(&Output::Reached);
         let is_moved_by_hook = compute.is_moved_by_hook(server);
         let limit = if task.is_live() && !is_moved_by_hook {
-            LIVE_LIMIT
+            LIVE_MOVE_TIMEOUT
         } else {
             server.boot_limit()
         };
-        Some(Moved {
+        Some(MovedServer {
             server: server.id,
             addresses: server
                 .profile
@@ -65,7 +65,7 @@ impl EngineHost {
 
     /// Checks the server's service. This is the step before a move stops the server.
     pub(super) async fn check_service(&self, task: TaskId) -> Output {
-        let Some(moved) = self.moved_by(task) else {
+        let Some(moved) = self.server_moved_by(task) else {
             return Output::TestBooted(false);
         };
         match self.reach_of(&moved).await {
@@ -81,10 +81,10 @@ impl EngineHost {
     /// is rolled back.
     pub(super) async fn await_arrival(&self, task: TaskId) -> Result<Output, Problem> {
         let began = self.host.clocks.now();
-        let Some(mut moved) = self.moved_by(task) else {
+        let Some(mut moved) = self.server_moved_by(task) else {
             return Ok(Output::Done);
         };
-        while self.moved_by(task).is_some() {
+        while self.server_moved_by(task).is_some() {
             let reach = self.reach_of(&moved).await;
             let has_served = self.has_served_since(&moved.addresses, began.wall);
             let waited = self
@@ -93,17 +93,17 @@ impl EngineHost {
                 .now()
                 .monotonic
                 .saturating_sub(began.monotonic);
-            if let Some(verdict) = moved.arrival.see(reach, has_served, waited) {
+            if let Some(verdict) = moved.arrival.record_check(reach, has_served, waited) {
                 return verdict
                     .map(|()| Output::Done)
                     .map_err(|why| Problem::new(ProblemCode::EngineFailed, why));
             }
-            sleep(ASK_INTERVAL).await;
+            sleep(CHECK_INTERVAL).await;
         }
         Ok(Output::Done)
     }
 
-    async fn reach_of(&self, moved: &Moved) -> Reach {
+    async fn reach_of(&self, moved: &MovedServer) -> Reach {
         let reply = self
             .check_health(moved.server, Some(moved.check.clone()))
             .await;

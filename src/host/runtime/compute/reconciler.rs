@@ -22,7 +22,7 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The longest time between two runs of the task.
-const LONGEST_REST: Duration = Duration::from_secs(2);
+const MAX_SLEEP: Duration = Duration::from_secs(2);
 /// How long a booting host delays its servers while a site does not answer.
 const SITE_TIMEOUT: Duration = Duration::from_secs(10);
 const SITE_PAUSE: Duration = Duration::from_millis(250);
@@ -78,7 +78,7 @@ impl EngineHost {
                 return answer;
             }
             // The sender lives as long as `self`.
-            drop(tokio::time::timeout(LONGEST_REST / 20, results.changed()).await);
+            drop(tokio::time::timeout(MAX_SLEEP / 20, results.changed()).await);
         }
     }
 
@@ -130,8 +130,8 @@ impl BackgroundTask for ReconcilerTask {
             reconciler.advance(context, effects);
             let sleep_time = reconciler
                 .next_time()
-                .map_or(LONGEST_REST, |next| next.saturating_sub(context.now));
-            (std::mem::take(effects), sleep_time.min(LONGEST_REST))
+                .map_or(MAX_SLEEP, |next| next.saturating_sub(context.now));
+            (std::mem::take(effects), sleep_time.min(MAX_SLEEP))
         });
         self.running.retain(|_, action| !action.is_finished());
         for effect in effects {

@@ -115,7 +115,7 @@ impl RoutingTask {
         let problem = state.problem.take();
         let reports = {
             let compute = &host.views().compute;
-            state.silent = self.lastingly_silent(compute, &state.silent, now);
+            state.silent = self.persistently_silent(compute, &state.silent, now);
             unrecorded_reports(compute, host.identity.host, state)
         };
         for report in reports {
@@ -124,7 +124,7 @@ impl RoutingTask {
         problem.map_or(Ok(()), Err)
     }
 
-    fn lastingly_silent(
+    fn persistently_silent(
         &mut self,
         compute: &Compute,
         silent: &[HostId],

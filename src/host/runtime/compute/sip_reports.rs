@@ -50,7 +50,7 @@ impl SipReportTask {
         let mut session = BufReader::new(session);
         loop {
             match read_frame(&mut session).await {
-                Ok(Frame::Data(body)) => self.pass_on(&body),
+                Ok(Frame::Data(body)) => self.forward_to_sensors(&body),
                 Ok(Frame::Failed(problem)) => return Err(problem.detail),
                 // A restart of the engine service cuts the session.
                 Ok(Frame::Errors(_) | Frame::End | Frame::Resize(_) | Frame::Exit(_)) | Err(_) => {
@@ -60,7 +60,7 @@ impl SipReportTask {
         }
     }
 
-    fn pass_on(&self, body: &[u8]) {
+    fn forward_to_sensors(&self, body: &[u8]) {
         let Some(SipReport {
             server: server_id,
             datagram,

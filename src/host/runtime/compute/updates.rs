@@ -19,14 +19,14 @@ use projections::plan::checks::health_probe_of;
 use sensors::service::Summary;
 use tokio::time::{sleep, timeout};
 
-use self::verdict::{Wait, serving};
+use self::verdict::{Wait, service_state};
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
 
 /// How many bytes from the end of a command's output are kept.
 const KEPT_BYTES: usize = 4_096;
 /// The pause between two health checks. No PBX restarts in less time.
-const ASK_INTERVAL: Duration = Duration::from_millis(300);
+const CHECK_INTERVAL: Duration = Duration::from_millis(300);
 /// How long the engine service may search a container for what a failed command has changed.
 const SEARCH_LIMIT: Duration = Duration::from_secs(60);
 /// The command's environment. It keeps a package manager from prompting, since the command has no
@@ -122,7 +122,7 @@ impl EngineHost {
             task,
             self.check_health(update.server, update.probe.clone()).await,
         );
-        let before = serving(has_answered, &self.summary_of(&update));
+        let before = service_state(has_answered, &self.summary_of(&update));
         let mut output = Vec::new();
         let mut silent_at = None;
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
@@ -204,7 +204,7 @@ impl EngineHost {
             {
                 *silent_at = Some(asked_at);
             }
-            sleep(ASK_INTERVAL).await;
+            sleep(CHECK_INTERVAL).await;
         }
         std::future::pending().await
     }
@@ -236,7 +236,7 @@ impl EngineHost {
             let drops_unknown_sources = reply == HealthCheckResult::Nearby;
             let reply = self.judge_reply_after_update(task, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
-            if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {
+            if let Some(verdict) = wait.record_check(reply, asked_at, &self.summary_of(&update), waited) {
                 verdict.map_err(failed)?;
                 // If the server drops unknown sources, its phones have shown that it works, and the
                 // guest's new firewall would only drop the test call.
@@ -245,7 +245,7 @@ impl EngineHost {
                 }
                 return Ok(Output::Done);
             }
-            sleep(ASK_INTERVAL).await;
+            sleep(CHECK_INTERVAL).await;
         }
     }
 }

@@ -204,7 +204,7 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
         )?;
     }
     match calls {
-        Calls::Reader { channel } => reader(&mut allowed, channel)?,
+        Calls::Reader { channel } => allow_reader_calls(&mut allowed, channel)?,
         Calls::Survey => {}
         Calls::Firewall => {
             allowed.always(&[NETWORK, FIREWALL]);
@@ -234,7 +234,7 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
 /// Adds the rules for a packet reader. It may not write to a capture socket, which would send a
 /// frame. Nor may it duplicate that socket, since the copy could get the channel's descriptor
 /// number.
-fn reader(allowed: &mut Allowed, channel: RawFd) -> anyhow::Result<()> {
+fn allow_reader_calls(allowed: &mut Allowed, channel: RawFd) -> anyhow::Result<()> {
     for call in [SYS_write, SYS_writev, SYS_sendto] {
         allowed.with(call, 0, &[channel, STDERR_FILENO])?;
     }

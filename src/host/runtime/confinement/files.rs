@@ -15,7 +15,7 @@ const VERSION: ABI = ABI::V3;
 const PROGRAMS: [&str; 5] = ["/usr", "/bin", "/sbin", "/lib", "/lib64"];
 /// The paths that programs such as `nft` and the XDP loader read. Most of `/etc` is left out, since
 /// it contains keys.
-const FACTS: [&str; 9] = [
+const SYSTEM_INFO_PATHS: [&str; 9] = [
     "/proc",
     "/sys",
     "/etc/ld.so.cache",
@@ -52,7 +52,7 @@ pub(super) fn restrict(files: &Files) -> anyhow::Result<SandboxState> {
             AccessFs::from_all(VERSION),
             vec![
                 (paths(&PROGRAMS), read | AccessFs::Execute),
-                (paths(&FACTS), read),
+                (paths(&SYSTEM_INFO_PATHS), read),
                 (paths(&["/dev/null"]), read | write),
             ],
         ),

@@ -11,7 +11,7 @@ use rustix::thread::CapabilitySet;
 use super::{Calls, Files, Rights};
 
 /// Ports below this one need a capability.
-const FIRST_FREE_PORT: u16 = 1_024;
+const FIRST_UNPRIVILEGED_PORT: u16 = 1_024;
 /// The maximum number of entries of the data directory that are examined. It has about twenty.
 const MAX_ENTRIES: usize = 256;
 
@@ -20,11 +20,11 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
     // A Landlock rule needs its folder to exist. If it cannot be created, opening the log reports
     // the error.
     drop(fs::create_dir_all(&config.data));
-    let writable = written(config, log_file);
+    let writable = writable_paths(config, log_file);
     let mut capabilities = CapabilitySet::empty();
     if writable
         .iter()
-        .chain(&read(config))
+        .chain(&configured_files(config))
         .any(|path| has_other_owner(path))
     {
         capabilities |= CapabilitySet::DAC_OVERRIDE | CapabilitySet::CHOWN | CapabilitySet::FOWNER;
@@ -34,7 +34,7 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
         .iter()
         .map(|hep| hep.listen)
         .chain([config.console.listen, config.cluster.listen]);
-    if ports.any(|address| address.port() < FIRST_FREE_PORT) {
+    if ports.any(|address| address.port() < FIRST_UNPRIVILEGED_PORT) {
         capabilities |= CapabilitySet::NET_BIND_SERVICE;
     }
     Rights {
@@ -47,7 +47,7 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
 /// The paths that the host writes to. These are its data directory, parts of which may be links to
 /// other disks; the folders of the certificates and keys that it renews; and the log file, which it
 /// creates again after a rotation.
-fn written(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
+fn writable_paths(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
     let entries = fs::read_dir(&config.data)
         .into_iter()
         .flatten()
@@ -79,7 +79,7 @@ fn folder(file: &Path) -> PathBuf {
 }
 
 /// The files that the configuration names.
-fn read(config: &Config) -> Vec<PathBuf> {
+fn configured_files(config: &Config) -> Vec<PathBuf> {
     let Config {
         file,
         cluster,

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use projections::decide::MAX_SPARED;
 use projections::plan::firewall::{AtSystem, Sparing, SystemBlocks};
 
-use super::provisional::{LONGEST_VERDICT, RENEWED_FOR};
+use super::provisional::{LONGEST_VERDICT, KERNEL_TIMEOUT};
 
 /// The most provisional blocks at systems. Together they spare at most [`MAX_SPARED`] phones.
 const MAX_PROVISIONAL: usize = 4_096;
@@ -89,15 +89,15 @@ impl BlocksAtSystems {
     /// Returns the blocks that the kernel should have. This renews the provisional blocks.
     pub(super) fn desired(&self, now: Timestamp) -> SystemBlocks {
         let keys = self.decided.keys().chain(self.provisional.keys());
-        keys.filter_map(|key| Some((*key, self.wanted(*key, now)?)))
+        keys.filter_map(|key| Some((*key, self.merged_block(*key, now)?)))
             .collect()
     }
 
-    fn wanted(&self, key: AtSystem, now: Timestamp) -> Option<Sparing> {
+    fn merged_block(&self, key: AtSystem, now: Timestamp) -> Option<Sparing> {
         let is_live = |block: &&Sparing| now < block.until;
         let [decided, provisional] =
             [&self.decided, &self.provisional].map(|blocks| blocks.get(&key).filter(is_live));
-        let renewed = provisional.map(|block| block.until.min(now.after(RENEWED_FOR)));
+        let renewed = provisional.map(|block| block.until.min(now.after(KERNEL_TIMEOUT)));
         let until = decided.map(|block| block.until).max(renewed)?;
         let phones: BTreeSet<SocketAddr> = decided
             .into_iter()
@@ -113,9 +113,9 @@ impl BlocksAtSystems {
 
     /// Changes one block, and returns the kernel's changes for that.
     fn edit(&mut self, key: AtSystem, now: Timestamp, edit: impl FnOnce(&mut Self)) -> Vec<Change> {
-        let before = self.wanted(key, now);
+        let before = self.merged_block(key, now);
         edit(self);
-        let after = self.wanted(key, now);
+        let after = self.merged_block(key, now);
         if before == after {
             return Vec::new();
         }
@@ -199,7 +199,7 @@ mod tests {
         let block = |lasts| Change::BlockAtSystem { at: AT, lasts };
         assert_eq!(
             blocks.block(AT, sparing([1]), NOW),
-            [spare(1, RENEWED_FOR), block(RENEWED_FOR)]
+            [spare(1, KERNEL_TIMEOUT), block(KERNEL_TIMEOUT)]
         );
 
         let decided = SystemBlocks::from([(AT, sparing([2]))]);

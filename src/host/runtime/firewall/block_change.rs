@@ -54,12 +54,12 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
                 block_changes.push(BlockChange::NotSpared(phone, system))
             }
             Change::Deny(network) => {
-                block_changes.extend(single(&network).map(|source| began(source, Reach::Denied)))
+                block_changes.extend(single_address(&network).map(|source| began_without_expiry(source, Reach::Denied)))
             }
             Change::Undeny(network) => block_changes
-                .extend(single(&network).map(|source| BlockChange::Ended(source, Reach::Denied))),
+                .extend(single_address(&network).map(|source| BlockChange::Ended(source, Reach::Denied))),
             Change::BlockNet(network) => block_changes
-                .extend(checked_prefix(&network).map(|source| began(source, Reach::Network))),
+                .extend(checked_prefix(&network).map(|source| began_without_expiry(source, Reach::Network))),
             Change::UnblockNet(network) => block_changes.extend(
                 checked_prefix(&network).map(|source| BlockChange::Ended(source, Reach::Network)),
             ),
@@ -103,19 +103,19 @@ pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
             .blocked_nets
             .iter()
             .filter_map(checked_prefix)
-            .map(|source| began(source, Reach::Network)),
+            .map(|source| began_without_expiry(source, Reach::Network)),
     );
     let denied = desired
         .denied
         .iter()
-        .filter_map(single)
+        .filter_map(single_address)
         .filter(|source| !desired.spared.contains(source));
     blocks.extend(
         denied
-            .map(|source| began(source, Reach::Denied))
-            .take(BlockChange::MOST),
+            .map(|source| began_without_expiry(source, Reach::Denied))
+            .take(BlockChange::MAX_VERIFIED),
     );
-    blocks.truncate(BlockChange::MOST);
+    blocks.truncate(BlockChange::MAX_VERIFIED);
     for (at, sparing) in &desired.at_systems {
         blocks.extend(
             sparing
@@ -135,7 +135,7 @@ const fn reach_of(at: AtSystem) -> Reach {
 }
 
 /// Returns the address of a denied network that consists of a single address.
-fn single(network: &IpNet) -> Option<IpAddr> {
+fn single_address(network: &IpNet) -> Option<IpAddr> {
     (network.prefix_len() == network.max_prefix_len()).then(|| network.addr())
 }
 
@@ -144,6 +144,6 @@ fn checked_prefix(network: &IpNet) -> Option<IpAddr> {
     (network.prefix_len() == CHECKED_PREFIX_LENGTH).then(|| network.network())
 }
 
-const fn began(source: IpAddr, reach: Reach) -> BlockChange {
+const fn began_without_expiry(source: IpAddr, reach: Reach) -> BlockChange {
     BlockChange::Began(source, reach, UNTIL_RESENT)
 }

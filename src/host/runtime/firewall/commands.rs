@@ -88,7 +88,7 @@ pub(crate) struct ProvisionalAtSystem {
 }
 
 /// How long a protection test waits for the thread, which may be busy converging large sets.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const PROBE_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why the firewall cannot drop the packets of a protection test.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -136,7 +136,7 @@ impl CommandReceiver {
     }
 
     /// Whether commands were dropped since the last call.
-    pub(crate) fn were_lost(&self) -> bool {
+    pub(crate) fn take_lost_flag(&self) -> bool {
         self.lost.swap(false, Ordering::Relaxed)
     }
 }
@@ -264,12 +264,12 @@ impl FirewallHandle {
             .try_send(command(reply))
             .map_err(|_| ProbeRefusal::Silent)?;
         answer
-            .recv_timeout(TIMEOUT)
+            .recv_timeout(PROBE_REPLY_TIMEOUT)
             .unwrap_or(Err(ProbeRefusal::Silent))
     }
 
     /// Requests a check of the table. If the queue is full, the whole plan is compared instead.
-    pub(super) fn noticed(&self) {
+    pub(super) fn request_table_check(&self) {
         self.offer(FirewallCommand::Noticed);
     }
 
@@ -305,7 +305,7 @@ mod tests {
                 source: SOURCE,
                 reply,
                 ..
-            } = receiver.next(TIMEOUT).unwrap()
+            } = receiver.next(PROBE_REPLY_TIMEOUT).unwrap()
             else {
                 panic!("another command");
             };
@@ -313,7 +313,7 @@ mod tests {
             let FirewallCommand::EndProbe {
                 source: SOURCE,
                 reply,
-            } = receiver.next(TIMEOUT).unwrap()
+            } = receiver.next(PROBE_REPLY_TIMEOUT).unwrap()
             else {
                 panic!("another command");
             };

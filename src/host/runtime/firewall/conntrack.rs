@@ -23,14 +23,14 @@ const BATCH_WINDOW: Duration = Duration::from_millis(100);
 /// The pause after a batch is this many times as long as the batch took.
 const PAUSE_FACTOR: u32 = 20;
 /// How long the idle process waits for further blocks before it ends.
-const IDLE: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A source, and the ports to which its connections are ended. An empty list means all ports.
-pub(crate) type Blocked = (IpAddr, Arc<[PortRange]>);
+pub(crate) type BlockedSource = (IpAddr, Arc<[PortRange]>);
 
 /// Starts the thread that sends blocked sources to the process. The thread ends when the last
 /// sender is dropped.
-pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<Blocked>> {
+pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<BlockedSource>> {
     let (sender, blocked) = sync_channel(MAX_WAITING);
     std::thread::Builder::new()
         .name("flows".to_owned())
@@ -38,11 +38,11 @@ pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<Blocked
     Ok(sender)
 }
 
-fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
+fn run(workers: &Arc<Workers>, blocked: &Receiver<BlockedSource>) {
     let mut pause = BATCH_WINDOW;
     let mut worker = None;
     loop {
-        let next = blocked.recv_timeout(IDLE).or_else(|_| {
+        let next = blocked.recv_timeout(IDLE_TIMEOUT).or_else(|_| {
             worker = None;
             blocked.recv()
         });

@@ -187,7 +187,7 @@ mod tests {
     }
 
     /// How many of ten sources the engine skips.
-    fn passed(engine: &mut Engine, now: Timestamp) -> u64 {
+    fn skipped_count(engine: &mut Engine, now: Timestamp) -> u64 {
         let before = engine.statistics().passed_over;
         for last in 0..10 {
             let mut bytes = vec![
@@ -216,7 +216,7 @@ mod tests {
         let mut skipped = |update: BlockUpdate| {
             feed.send(&update);
             apply(&mut subscriber, &mut engine, now);
-            passed(&mut engine, now)
+            skipped_count(&mut engine, now)
         };
         let changed = |change: SourceChange| BlockUpdate::Changed(Arc::from([change]));
         assert_eq!(
@@ -258,9 +258,9 @@ mod tests {
             feed.send(&all);
         }
         apply(&mut subscriber, &mut engine, now);
-        assert_eq!(passed(&mut engine, now), 0);
+        assert_eq!(skipped_count(&mut engine, now), 0);
         feed.send(&all);
         apply(&mut subscriber, &mut engine, now);
-        assert_eq!(passed(&mut engine, now), 1);
+        assert_eq!(skipped_count(&mut engine, now), 1);
     }
 }

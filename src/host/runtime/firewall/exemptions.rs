@@ -23,7 +23,7 @@ use crate::runtime::storage::data_dir::DataDirectory;
 const INTERVAL: Duration = Duration::from_secs(60);
 /// How long an answer may take. The system's resolver gives up earlier (resolv.conf(5): two tries
 /// of 5 s).
-const WITHIN: Duration = Duration::from_secs(30);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// File with the last good answers, in the data directory.
 const FILE: &str = "names";
 
@@ -140,7 +140,7 @@ impl BackgroundTask for ResolveNames {
             (future_due.is_none().then(|| shared.names.clone()), due)
         };
         if let Some(names) = names {
-            self.problem = self.round(&names).await;
+            self.problem = self.resolve_all(&names).await;
         }
         // A reload wakes the background tasks, just as a new log entry does.
         let next = Next::OnLogOrAfter(due - now);
@@ -154,7 +154,7 @@ impl BackgroundTask for ResolveNames {
 
 impl ResolveNames {
     /// Resolves all names once, and returns what went wrong.
-    async fn round(&mut self, names: &BTreeSet<String>) -> Option<String> {
+    async fn resolve_all(&mut self, names: &BTreeSet<String>) -> Option<String> {
         let answers = join_all(names.iter().map(|name| resolve(name))).await;
         let now = self.exemptions.clocks.now().wall;
         let text = {
@@ -169,7 +169,7 @@ impl ResolveNames {
                 .zip(answers)
                 .filter(|(name, _)| configured.contains(*name))
             {
-                let has_resolved = known.answered(name, answer.into_iter(), now);
+                let has_resolved = known.record_answer(name, answer.into_iter(), now);
                 log_changes(&mut self.failing, name, has_resolved);
             }
             self.failing.retain(|name| configured.contains(name));
@@ -186,7 +186,7 @@ impl ResolveNames {
 
 /// Resolves a hostname. Returns no addresses if the lookup fails.
 async fn resolve(name: &str) -> Vec<IpAddr> {
-    let answer = tokio::time::timeout(WITHIN, tokio::net::lookup_host((name, 0))).await;
+    let answer = tokio::time::timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host((name, 0))).await;
     answer
         .ok()
         .and_then(Result::ok)

@@ -11,7 +11,7 @@ use projections::plan::firewall::{AddressPlan, FirewallChange, KernelSettings, M
 
 /// The ports that phones need besides SIP: DNS, TFTP and HTTP. A block at a single telephone system
 /// leaves them open.
-const PROVISIONING: [u16; 3] = [53, 69, 80];
+const PROVISIONING_PORTS: [u16; 3] = [53, 69, 80];
 /// HTTPS, which a block at a system closes only if it is configured as a port of SIP.
 const HTTPS: u16 = 443;
 
@@ -96,7 +96,7 @@ pub(crate) fn traffic(settings: &KernelSettings, connection_ports: &[PortRange])
     } = settings;
     let is_blocking = *mode == EnforcementMode::Block;
     let all_sip = [sip_ports, connection_ports].concat();
-    let other_ports = PROVISIONING
+    let other_ports = PROVISIONING_PORTS
         .into_iter()
         .chain([HTTPS])
         .map(|port| PortRange {
@@ -112,7 +112,7 @@ pub(crate) fn traffic(settings: &KernelSettings, connection_ports: &[PortRange])
             BlockScope::Everything => Vec::new(),
         },
         closes_servers: *block_scope == BlockScope::Servers,
-        system_ports: PROVISIONING.into_iter().fold(all_sip, without),
+        system_ports: PROVISIONING_PORTS.into_iter().fold(all_sip, without_port),
         rate_limited: RateLimited {
             tftp: is_blocking && *is_tftp_shaped,
             dns: is_blocking && *is_dns_shaped,
@@ -121,7 +121,7 @@ pub(crate) fn traffic(settings: &KernelSettings, connection_ports: &[PortRange])
 }
 
 /// Removes one port from these ranges.
-fn without(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
+fn without_port(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
     let parts = ranges.into_iter().flat_map(|PortRange { first, last }| {
         let below = PortRange {
             first,

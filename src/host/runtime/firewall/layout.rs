@@ -1,6 +1,6 @@
 //! The firewall's layout on this machine: its table, devices and ports.
 
-use actuators::firewall::{Layout, LayoutError, TableName, suited};
+use actuators::firewall::{Layout, LayoutError, TableName, adapt_layout};
 use config::{Config, FirewallConfig, SensorConfig};
 
 /// Validates a firewall configuration and builds the layout from it. The SIP ports are added later,
@@ -18,7 +18,7 @@ pub fn suited_to_bridges(layout: Layout, config: &Config) -> Layout {
         SensorConfig::Devices(devices) => devices.as_slice(),
         SensorConfig::Playback(_) | SensorConfig::Off => &[],
     };
-    suited(layout.clone(), watched).unwrap_or_else(|error| {
+    adapt_layout(layout.clone(), watched).unwrap_or_else(|error| {
         let error = format!("{:#}", anyhow::Error::from(error));
         tracing::warn!(
             error,

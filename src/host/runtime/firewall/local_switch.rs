@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::event::EnforcementMode;
 use log_format::time::Timestamp;
-use node::panic_open::{FILE, LOOK_EVERY, Switch};
+use node::panic_open::{FILE, POLL_INTERVAL, Switch};
 
 use super::status::in_brackets;
 use crate::runtime::storage::data_dir::DataDirectory;
@@ -38,7 +38,7 @@ impl LocalSwitch {
         }
         match self.data.text(FILE) {
             Ok(text) => {
-                self.next_poll = now + LOOK_EVERY;
+                self.next_poll = now + POLL_INTERVAL;
                 self.switch = (!text.is_empty()).then(|| Switch::read(&text));
             }
             Err(error) => {

@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 use projections::decide::Pair;
 use projections::plan::firewall::MAX_PAIRS;
 
-use super::provisional::{LONGEST_VERDICT, RENEWED_FOR};
+use super::provisional::{LONGEST_VERDICT, KERNEL_TIMEOUT};
 
 /// The blocked pairs of attacking and attacked server, each with its expiry.
 #[derive(Default)]
@@ -33,7 +33,7 @@ impl PairBlocks {
             .insert(pair, now.after(lasts.min(LONGEST_VERDICT)));
         Some(Change::BlockPair {
             pair,
-            lasts: lasts.min(RENEWED_FOR),
+            lasts: lasts.min(KERNEL_TIMEOUT),
         })
     }
 
@@ -78,7 +78,7 @@ impl PairBlocks {
 
     /// Returns the blocks that the kernel should have. This renews the provisional blocks.
     pub(super) fn desired(&self, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
-        let renewed = now.after(RENEWED_FOR);
+        let renewed = now.after(KERNEL_TIMEOUT);
         let provisional = self
             .provisional
             .iter()
@@ -118,12 +118,12 @@ mod tests {
         };
         assert_eq!(
             blocks.block(pair(2), HOUR, NOW),
-            Some(block(2, RENEWED_FOR))
+            Some(block(2, KERNEL_TIMEOUT))
         );
         assert_eq!(blocks.block(pair(2), HOUR, NOW), None);
         assert_eq!(
             blocks.block(pair(3), HOUR, NOW),
-            Some(block(3, RENEWED_FOR))
+            Some(block(3, KERNEL_TIMEOUT))
         );
 
         let decided = BTreeMap::from([(pair(2), NOW.after(HOUR))]);
@@ -131,7 +131,7 @@ mod tests {
         assert_eq!(blocks.decide(&decided, NOW), []);
         assert_eq!(
             Vec::from_iter(blocks.desired(NOW).into_values()),
-            [NOW.after(HOUR), NOW.after(RENEWED_FOR)]
+            [NOW.after(HOUR), NOW.after(KERNEL_TIMEOUT)]
         );
         assert_eq!(blocks.lift(pair(3).source), [Change::UnblockPair(pair(3))]);
         assert_eq!(

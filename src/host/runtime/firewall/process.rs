@@ -95,7 +95,7 @@ impl FirewallProcess {
             .name("table notices".to_owned())
             .spawn(move || {
                 while notice_socket.read_exact(&mut [0]).is_ok() {
-                    thread.noticed();
+                    thread.request_table_check();
                 }
             })?;
         worker.reports.set_timeout(Some(TIMEOUT))?;
@@ -224,7 +224,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
         mut commands,
         reports: mut host,
     } = starting.confine()?;
-    let watch = Watch::start(&layout, notice_socket.into())?;
+    let watch = TableWatcher::start(&layout, notice_socket.into())?;
     let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
@@ -283,13 +283,13 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
 }
 
 /// Passes the kernel's notices about the table on to the host.
-struct Watch {
+struct TableWatcher {
     /// `None` if the process lacks the privilege to receive notices. Then there is no table either.
     notices: Option<Notices>,
     notice_socket: UnixStream,
 }
 
-impl Watch {
+impl TableWatcher {
     fn start(layout: &Layout, notice_socket: UnixStream) -> std::io::Result<Arc<Self>> {
         let watch = Arc::new(Self {
             notices: Notices::open(layout.table().clone()).ok(),

@@ -16,7 +16,7 @@ use projections::plan::firewall::{AddressPlan, FirewallPlan};
 
 /// How long the kernel keeps a provisional block that is not renewed. With a quorum the log decides
 /// long before.
-pub(super) const RENEWED_FOR: Duration = Duration::from_secs(60);
+pub(super) const KERNEL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum duration of a provisional block. It equals the first block of the default policy.
 pub(crate) const LONGEST_VERDICT: Duration = Duration::from_secs(3_600);
 /// The maximum number of provisional blocks, which is the size of the kernel's set. A flood of
@@ -49,7 +49,7 @@ impl ProvisionalBlocks {
             lasts,
         } = *warning;
         let until = now.after(lasts.min(LONGEST_VERDICT));
-        let lasts = lasts.min(RENEWED_FOR);
+        let lasts = lasts.min(KERNEL_TIMEOUT);
         match port {
             None => {
                 self.block_address(address, Provisional { until, sanction }, now)
@@ -161,7 +161,7 @@ impl ProvisionalBlocks {
     /// Renews the provisional blocks by adding them to `desired`, except for sources about which
     /// the log has decided.
     pub(crate) fn renew(&mut self, desired: &mut Desired, now: Timestamp) {
-        let renewed = now.after(RENEWED_FOR);
+        let renewed = now.after(KERNEL_TIMEOUT);
         self.addresses.retain(|_, block| now < block.until);
         for (&address, block) in &self.addresses {
             let set = if Sanction::Block <= block.sanction {

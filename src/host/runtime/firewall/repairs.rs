@@ -9,7 +9,7 @@ const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
 /// The longest pause between repairs. The pause doubles with each further repair.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// After this time without a repair, the pause is reset to `SHORTEST_PAUSE`.
-const CALM: Duration = Duration::from_secs(30);
+const PAUSE_RESET_AFTER: Duration = Duration::from_secs(30);
 
 /// The schedule of checks and repairs. All times are by the monotonic clock.
 #[derive(Default)]
@@ -48,7 +48,7 @@ impl Repairs {
     /// Records that a check found damage and a repair begins. Returns whether it is the first of a
     /// series.
     pub(super) fn repair(&mut self, now: Duration) -> bool {
-        let recent = self.last.filter(|(at, _)| now < *at + CALM);
+        let recent = self.last.filter(|(at, _)| now < *at + PAUSE_RESET_AFTER);
         let pause = recent.map_or(SHORTEST_PAUSE, |(_, pause)| LONGEST_PAUSE.min(pause * 2));
         self.last = Some((now, pause));
         self.not_before = now + pause;

@@ -52,7 +52,7 @@ impl Warnings {
 }
 
 async fn send(mut warnings: mpsc::Receiver<Warning>, peers: PeerSender) {
-    let mut pending = Waiting::default();
+    let mut pending = PendingWarnings::default();
     loop {
         let next = pending.next();
         tokio::select! {
@@ -73,9 +73,9 @@ async fn send(mut warnings: mpsc::Receiver<Warning>, peers: PeerSender) {
 
 /// Warnings to send, each with the time of its verdict and how often it was sent.
 #[derive(Default)]
-struct Waiting(Vec<(Warning, Instant, usize)>);
+struct PendingWarnings(Vec<(Warning, Instant, usize)>);
 
-impl Waiting {
+impl PendingWarnings {
     fn add(&mut self, warning: Warning, now: Instant) {
         if self.0.len() < MAX_WAITING {
             self.0.push((warning, now, 0));
@@ -137,7 +137,7 @@ mod tests {
             sanction: Sanction::Block,
             lasts: Duration::from_secs(9),
         };
-        let mut waiting = Waiting::default();
+        let mut waiting = PendingWarnings::default();
         let start = Instant::now();
         waiting.add(warning, start);
         for after in SENT_AFTER {

@@ -48,11 +48,11 @@ const CONVERGE_INTERVAL: Duration = Duration::from_secs(30);
 /// How soon the kernel is compared again after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The maximum number of commands in one transaction of the kernel.
-const BATCH: usize = 4_096;
+const MAX_BATCH: usize = 4_096;
 
 /// Whether the kernel accepted changes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Taken {
+enum KernelAccepted {
     Yes,
     No,
 }
@@ -77,7 +77,7 @@ struct FirewallWorker {
     is_enabled: bool,
     on_stop: OnStop,
     switch: LocalSwitch,
-    flows: SyncSender<conntrack::Blocked>,
+    flows: SyncSender<conntrack::BlockedSource>,
     /// Ports that a block closes; empty: all.
     closed_ports: Arc<[PortRange]>,
     /// Networks that this host never drops, besides those of the plan.
@@ -85,7 +85,7 @@ struct FirewallWorker {
     /// Addresses that feeds block; `None` before they are read.
     feeds: Option<Arc<Dropped>>,
     /// Whether some addresses of the feeds are still missing in the kernel.
-    is_loading: bool,
+    is_loading_feeds: bool,
     failure: Option<String>,
     /// Why the log has put this host into watch mode; `None` if it blocks.
     watching: Option<String>,
@@ -109,7 +109,7 @@ struct FirewallWorker {
     /// The log entry of the last command.
     upto: LogIndex,
     next_converge: Duration,
-    is_plan_asked: bool,
+    is_plan_requested: bool,
     block_feed: BlockFeed,
     counters: Counters,
 }
@@ -159,7 +159,7 @@ pub(crate) fn start(
         fast_path_paused_until: Duration::ZERO,
         never_block,
         feeds: None,
-        is_loading: false,
+        is_loading_feeds: false,
         failure: None,
         watching: None,
         connection_ports,
@@ -174,7 +174,7 @@ pub(crate) fn start(
         released: Vec::new(),
         upto: LogIndex::new(0),
         next_converge: Duration::ZERO,
-        is_plan_asked: false,
+        is_plan_requested: false,
         block_feed,
         counters: Counters::new(),
     };
@@ -196,7 +196,7 @@ impl FirewallWorker {
             self.load_countries();
             // Loading continues only with an open firewall.
             let has_more = self.firewall.is_some()
-                && (self.loads_countries_since.is_some() || self.is_loading);
+                && (self.loads_countries_since.is_some() || self.is_loading_feeds);
             let until = if has_more {
                 Duration::ZERO
             } else {
@@ -213,7 +213,7 @@ impl FirewallWorker {
             };
             let batch: Vec<FirewallCommand> = first
                 .into_iter()
-                .chain(self.commands.ready().take(BATCH))
+                .chain(self.commands.ready().take(MAX_BATCH))
                 .collect();
             // Check the switch first: a plan would restore the table that `palisade panic-open` has
             // just removed.
@@ -395,7 +395,7 @@ impl FirewallWorker {
         }
         let accepted = self.apply(&changes, now);
         self.notify_released();
-        if accepted == Taken::Yes {
+        if accepted == KernelAccepted::Yes {
             let now = self.host.clocks.now().monotonic;
             for at in trigger_times {
                 self.host
@@ -425,7 +425,7 @@ impl FirewallWorker {
         let mut changes: Vec<Change> = change
             .overruled
             .iter()
-            .filter_map(|source| self.lift_everywhere(*source))
+            .filter_map(|source| self.lift_global_blocks(*source))
             .collect();
         self.note_change(change);
         changes.extend(kernel_changes(change, now));
@@ -469,13 +469,13 @@ impl FirewallWorker {
     fn lift(&mut self, source: IpAddr, now: Timestamp) -> Vec<Change> {
         let mut changes = self.pairs.lift(source);
         changes.extend(self.at_systems.lift(source, now));
-        changes.extend(self.lift_everywhere(source));
+        changes.extend(self.lift_global_blocks(source));
         changes
     }
 
     /// Ends only those provisional blocks of a source that apply at all telephone systems, and
     /// returns the kernel's change.
-    fn lift_everywhere(&mut self, source: IpAddr) -> Option<Change> {
+    fn lift_global_blocks(&mut self, source: IpAddr) -> Option<Change> {
         if self.provisional.lift_ports(source) {
             self.ask_for_plan(); // The plan has the other blocked ports of this address.
         }
@@ -554,16 +554,16 @@ impl FirewallWorker {
         }
     }
 
-    fn apply(&mut self, changes: &[Change], now: Timestamp) -> Taken {
+    fn apply(&mut self, changes: &[Change], now: Timestamp) -> KernelAccepted {
         let is_watching = self.watching.is_some();
-        let mut accepted = Taken::No;
+        let mut accepted = KernelAccepted::No;
         if let (Some(firewall), false, false) =
             (&mut self.firewall, changes.is_empty(), is_watching)
         {
             match firewall.apply(changes, now) {
                 Ok(applied) if applied.table == TableState::Rebuilt => self.ask_for_plan(),
                 Ok(applied) => {
-                    accepted = Taken::Yes;
+                    accepted = KernelAccepted::Yes;
                     let dropped = without_refused(changes, &applied.refused);
                     self.block_feed.send_changes(&dropped, now);
                     let block_changes = block_change::of_changes(&dropped);
@@ -577,7 +577,7 @@ impl FirewallWorker {
                 }
                 Err(error) => {
                     self.fail(&error);
-                    return Taken::No;
+                    return KernelAccepted::No;
                 }
             }
         }
@@ -586,7 +586,7 @@ impl FirewallWorker {
     }
 
     fn converge(&mut self, plan: &FirewallPlan, upto: LogIndex, now: Timestamp) {
-        self.is_plan_asked = false;
+        self.is_plan_requested = false;
         self.awaits_plan = false;
         self.next_converge = self.host.clocks.now().monotonic + CONVERGE_INTERVAL;
         self.counters.next = Duration::ZERO;
@@ -628,7 +628,7 @@ impl FirewallWorker {
                 });
             self.apply(&exempt.collect::<Vec<_>>(), now);
         }
-        self.is_loading = true;
+        self.is_loading_feeds = true;
         self.loads_countries_since
             .get_or_insert(self.host.clocks.now().monotonic); // Another program may have removed some.
         self.note_enforced();
@@ -636,7 +636,7 @@ impl FirewallWorker {
 
     /// Loads feeds in steps: a million addresses take a second, and other commands must not wait.
     fn load_feeds(&mut self) {
-        if !self.is_loading {
+        if !self.is_loading_feeds {
             return;
         }
         let Some(firewall) = self.firewall.as_mut() else {
@@ -644,7 +644,7 @@ impl FirewallWorker {
         };
         match firewall.load_feeds() {
             Ok(has_more) => {
-                self.is_loading = has_more;
+                self.is_loading_feeds = has_more;
                 if !has_more && let Some(feeds) = self.feeds.as_ref() {
                     let v4 = feeds.v4.len();
                     let v6 = feeds.v6.len();
@@ -820,25 +820,25 @@ impl FirewallWorker {
         tracing::error!(error = format!("{error:#}"), "firewall");
         self.failure = Some(format!("{error:#}"));
         self.block_feed.send(&BlockUpdate::Nothing);
-        self.is_loading = false;
+        self.is_loading_feeds = false;
         self.loads_countries_since = None;
         self.firewall = None; // The next attempt starts a new process and reads the table again.
         self.next_converge = self.host.clocks.now().monotonic + RETRY_INTERVAL;
-        self.is_plan_asked = false;
+        self.is_plan_requested = false;
     }
 
     fn ask_for_plan_if_due(&mut self) {
         let is_due = self.next_converge <= self.host.clocks.now().monotonic;
         // The requested plan may have been lost in a full queue.
-        self.is_plan_asked &= !is_due;
-        if self.commands.were_lost() || is_due {
+        self.is_plan_requested &= !is_due;
+        if self.commands.take_lost_flag() || is_due {
             self.ask_for_plan();
         }
     }
 
     fn ask_for_plan(&mut self) {
-        if !self.is_plan_asked && self.host.inbox.offer(Input::Plan).is_ok() {
-            self.is_plan_asked = true;
+        if !self.is_plan_requested && self.host.inbox.offer(Input::Plan).is_ok() {
+            self.is_plan_requested = true;
         }
         self.next_converge = self.host.clocks.now().monotonic + RETRY_INTERVAL;
     }

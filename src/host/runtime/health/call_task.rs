@@ -30,16 +30,16 @@ const STEP: Duration = Duration::from_secs(1);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
 /// For every this many audio streams, the next reading of the counters is delayed by one second, up
 /// to `LONGEST_PAUSE`.
-const STREAMS_OF_A_SECOND: u32 = 1_000;
+const STREAMS_PER_SECOND_OF_DELAY: u32 = 1_000;
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 /// How often old records are removed, and each system's call ledger is given the phones that the
 /// host knows.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a host must have had a leader before it treats an unknown server as deleted.
-const CATCHING_UP: Duration = Duration::from_secs(5);
+const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 /// The store may use at most the available space divided by this number, since the log needs the
 /// disk too. The available space is the disk's free space plus the store's own size.
-const PARTS_OF_THE_DISK: u64 = 4;
+const DISK_SHARE_DIVISOR: u64 = 4;
 
 pub(crate) struct CallTask {
     host: Arc<HostHandle>,
@@ -49,9 +49,9 @@ pub(crate) struct CallTask {
     /// Whether the engine service may count audio.
     is_counting: bool,
     next_maintenance: Duration,
-    led_since: Option<Duration>,
+    has_leader_since: Option<Duration>,
     /// The revision of the servers' state for which the store was last tidied.
-    tidied: Option<u64>,
+    pruned_revision: Option<u64>,
     /// The addresses whose call ledgers have been given their phones since the last maintenance.
     informed: BTreeSet<IpAddr>,
     audio_problem: Option<String>,
@@ -66,12 +66,12 @@ impl BackgroundTask for CallTask {
         let now = self.host.clocks.now().monotonic;
         if self.next_maintenance <= now {
             self.next_maintenance = now + MAINTENANCE_INTERVAL;
-            self.tidied = None;
+            self.pruned_revision = None;
             self.informed = BTreeSet::new();
         }
         // Collect the messages before reading the audio counters, so that a call that has ended has
         // all its packets counted.
-        let mut step = self.gather();
+        let mut step = self.collect_messages();
         if self.next_reading <= now {
             step.audio = self.audio(&step).await;
             self.sensors.gaps.note_audio(with_addresses(&step));
@@ -82,19 +82,19 @@ impl BackgroundTask for CallTask {
                     .sum::<usize>(),
             )
             .unwrap_or(u32::MAX);
-            self.next_reading = now + (STEP * streams / STREAMS_OF_A_SECOND).min(LONGEST_PAUSE);
+            self.next_reading = now + (STEP * streams / STREAMS_PER_SECOND_OF_DELAY).min(LONGEST_PAUSE);
         }
         // Use the system's clock, since packets are stamped with it, even just after it was set.
         step.now = self.host.clocks.system();
         // A host that is still fetching the log does not know all servers and settings yet.
         let cluster = self.host.cluster();
-        self.led_since = cluster.leader.map(|_| self.led_since.unwrap_or(now));
+        self.has_leader_since = cluster.leader.map(|_| self.has_leader_since.unwrap_or(now));
         let is_caught_up = self
-            .led_since
-            .is_some_and(|since| since + CATCHING_UP <= now)
+            .has_leader_since
+            .is_some_and(|since| since + CATCH_UP_TIME <= now)
             && cluster.applied == cluster.commit;
         let revision = Some(self.host.views().compute.revision());
-        let must_expire = is_caught_up && std::mem::replace(&mut self.tidied, revision) != revision;
+        let must_expire = is_caught_up && std::mem::replace(&mut self.pruned_revision, revision) != revision;
         let host = Arc::clone(&self.host);
         let sensors = Arc::clone(&self.sensors);
         let settings =
@@ -109,7 +109,7 @@ impl BackgroundTask for CallTask {
             let written = sensors.calls.step(step);
             let actions = sensors.calls.detect_toll_fraud(settings);
             if must_expire || !matches!(written, Ok(false)) {
-                (tidy(&host, &sensors, must_expire).and(written), actions)
+                (prune_store(&host, &sensors, must_expire).and(written), actions)
             } else {
                 (written, actions)
             }
@@ -147,9 +147,9 @@ impl CallTask {
             engines,
             next_reading,
             is_counting: true,
-            led_since: None,
+            has_leader_since: None,
             next_maintenance,
-            tidied,
+            pruned_revision: tidied,
             informed,
             audio_problem,
             store_problem,
@@ -159,7 +159,7 @@ impl CallTask {
 
     /// Assigns the waiting messages to their systems. Messages of another host's server are left to
     /// that host.
-    fn gather(&mut self) -> Step {
+    fn collect_messages(&mut self) -> Step {
         let waiting = self.sensors.calls.take_waiting();
         let mut step = Step::default();
         let recorded_systems =
@@ -281,7 +281,7 @@ fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
         .unwrap_or_default()
 }
 
-fn tidy(host: &HostHandle, sensors: &SensorState, must_expire: bool) -> io::Result<()> {
+fn prune_store(host: &HostHandle, sensors: &SensorState, must_expire: bool) -> io::Result<()> {
     let mut store = sensors.calls.store();
     let now = host.clocks.now().wall;
     let Some(store) = store.as_mut() else {
@@ -306,6 +306,6 @@ fn tidy(host: &HostHandle, sensors: &SensorState, must_expire: bool) -> io::Resu
         .reduce(|first, _| first);
     let free = rustix::fs::statvfs(&host.data)
         .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-    store.limit = size_limit.min(store.bytes().saturating_add(free) / PARTS_OF_THE_DISK);
+    store.limit = size_limit.min(store.bytes().saturating_add(free) / DISK_SHARE_DIVISOR);
     store.shrink(now).and(first_error.map_or(Ok(()), Err))
 }

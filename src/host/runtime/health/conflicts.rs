@@ -21,7 +21,7 @@ const ADDRESSES_PER_ROUND: usize = 4;
 pub(crate) struct ConflictTask {
     shared: Arc<HealthReports>,
     engines: Arc<dyn Engines>,
-    last_asked: Option<IpAddr>,
+    last_probed: Option<IpAddr>,
 }
 
 impl ConflictTask {
@@ -29,7 +29,7 @@ impl ConflictTask {
         Self {
             shared,
             engines,
-            last_asked: None,
+            last_probed: None,
         }
     }
 }
@@ -42,8 +42,8 @@ impl BackgroundTask for ConflictTask {
         let watched = watched_addresses(&self.shared.host.views().compute, local_host);
         lock(&self.shared.foreign_machines).retain(|address, _| watched.contains_key(address));
         let mut by_network: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
-        for (address, network) in next_batch(watched, self.last_asked) {
-            self.last_asked = Some(address);
+        for (address, network) in next_batch(watched, self.last_probed) {
+            self.last_probed = Some(address);
             by_network.entry(network).or_default().push(address);
         }
         for (network, addresses) in by_network {

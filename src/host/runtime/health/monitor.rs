@@ -65,7 +65,7 @@ const UNCHECKED_BOOT: Duration = Duration::from_secs(10);
 
 /// A server's [`Watch`], with the health check that its replies belong to.
 #[derive(Default)]
-struct Watched {
+struct WatchedServer {
     watch: Watch,
     check: Option<HealthCheckSetting>,
     /// The port of a pending OPTIONS request to a server that has no health check in the log yet.
@@ -83,7 +83,7 @@ struct Watched {
     is_awaited: bool,
 }
 
-impl Watched {
+impl WatchedServer {
     /// Counts SIP traffic that the server has served as an answer to its health check, if it
     /// matches that check. Returns the port of that traffic if the host may choose the check.
     fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
@@ -92,7 +92,7 @@ impl Watched {
         if matches!(chosen_check, None | Some(HealthCheckSetting::Off))
             || chosen_check == Some(&HealthCheckSetting::Sip(port))
         {
-            self.watch.served(now.wall.since(at), now.monotonic);
+            self.watch.record_served(now.wall.since(at), now.monotonic);
         }
         chosen_check.is_none().then_some(port)
     }
@@ -103,7 +103,7 @@ impl Watched {
         let port = sip_port.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
         let check = self.check.clone().or(port.map(HealthCheckSetting::Sip))?;
         self.watch
-            .ask_if_due(self.check.is_some() || self.is_awaited, now)
+            .start_check_if_due(self.check.is_some() || self.is_awaited, now)
             .then(|| {
                 self.new_port = if self.check.is_none() { port } else { None };
                 check
@@ -136,8 +136,8 @@ pub(crate) struct ServiceMonitor {
     shared: Arc<HealthReports>,
     sensors: Arc<SensorState>,
     engines: Client,
-    servers: BTreeMap<ServerId, Watched>,
-    asking: Option<JoinHandle<Vec<(ServerId, HealthCheckResult)>>>,
+    servers: BTreeMap<ServerId, WatchedServer>,
+    running_checks: Option<JoinHandle<Vec<(ServerId, HealthCheckResult)>>>,
     /// The commands of an earlier poll that are still being submitted. Polls continue without a
     /// leader.
     recording: Option<JoinHandle<()>>,
@@ -170,7 +170,7 @@ impl BackgroundTask for ServiceMonitor {
         if revision == self.last_poll.0 && began < self.last_poll.1 {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.last_poll.1 - began));
         }
-        self.follow_servers();
+        self.import_arrived_states();
         let liveness = if has_engines {
             self.liveness().await
         } else {
@@ -212,7 +212,7 @@ impl ServiceMonitor {
             sensors,
             engines: Client::at(config.engines.clone()),
             servers: BTreeMap::new(),
-            asking: None,
+            running_checks: None,
             recording: None,
             last_poll: (0, Duration::ZERO),
         }
@@ -234,7 +234,7 @@ impl ServiceMonitor {
     }
 
     /// Imports the handed-over state of servers that have arrived.
-    fn follow_servers(&self) {
+    fn import_arrived_states(&self) {
         let host = &self.shared.host;
         let arrived = {
             let compute = &host.views().compute;
@@ -317,7 +317,7 @@ impl ServiceMonitor {
     }
 
     fn take_replies(&mut self, poll: &mut PollOutcome) {
-        let finished = self.asking.take_if(|checks| checks.is_finished());
+        let finished = self.running_checks.take_if(|checks| checks.is_finished());
         for (id, reply) in finished
             .and_then(|checks| checks.now_or_never()?.ok())
             .unwrap_or_default()
@@ -325,7 +325,7 @@ impl ServiceMonitor {
             let Some(watched) = self.servers.get_mut(&id) else {
                 continue;
             };
-            watched.watch.replied(reply);
+            watched.watch.record_reply(reply);
             let port = watched.new_port.take();
             if reply.is_alive()
                 && let Some(port) = port
@@ -369,7 +369,7 @@ impl ServiceMonitor {
         let check = compute.required_check(server);
         let is_in_service = liveness.is_some() && compute.state_of(server) == ServerPhase::Running;
         if watched.check != check || !is_in_service {
-            watched.watch.check_changed();
+            watched.watch.reset_checks();
             watched.check.clone_from(&check);
         }
         watched.is_awaited = check.is_none() && is_new_at_site(compute, server, run);
@@ -377,7 +377,7 @@ impl ServiceMonitor {
             .watch
             .note_phones(phones_of(compute, server, server_liveness, &summary));
         let sip_port = watched.note_traffic(server, &summary, now);
-        if is_in_service && self.asking.is_none() {
+        if is_in_service && self.running_checks.is_none() {
             let due = watched.due_check(sip_port, now.monotonic);
             poll.health_checks
                 .extend(due.and_then(|check| health_check(blocks, server, check)));
@@ -513,7 +513,7 @@ impl ServiceMonitor {
             }
             (_, None) => ServiceSample::Unclear,
         };
-        watched.uptime.see(service_sample, log_now);
+        watched.uptime.record_sample(service_sample, log_now);
         let outages = compute.outages();
         let is_open = outages.open_of(server.id).is_some();
         let last_end = outages.last_end(server.id);
@@ -559,7 +559,7 @@ impl ServiceMonitor {
                 .unwatched_from(&addresses)
                 .filter(|last_seen| server.created_at < *last_seen && *last_seen < began)
         {
-            watched.uptime.see(
+            watched.uptime.record_sample(
                 ServiceSample::Down(views.log_time(last_seen), OutageCause::HostDown),
                 views.log_time(began),
             );
@@ -581,7 +581,7 @@ impl ServiceMonitor {
                 } else {
                     OutageCause::Crash
                 };
-                watched.uptime.see(
+                watched.uptime.record_sample(
                     ServiceSample::Down(log_now.before(ago), cause),
                     log_now.before(ago),
                 );
@@ -715,7 +715,7 @@ impl ServiceMonitor {
         let host = Arc::clone(&self.shared.host);
         self.shared.publish(health);
         if !health_checks.is_empty() {
-            self.asking = Some(tokio::spawn(check_health(
+            self.running_checks = Some(tokio::spawn(check_health(
                 self.engines.clone(),
                 health_checks,
             )));

@@ -7,7 +7,7 @@ use plumbing::proc::{self, Mount};
 use projections::decide::{Compute, Report};
 
 /// The file systems whose data is on another machine.
-const REMOTE: [&str; 15] = [
+const REMOTE_FILE_SYSTEMS: [&str; 15] = [
     "nfs",
     "nfs4",
     "cifs",
@@ -51,7 +51,7 @@ pub(super) fn changes(compute: &Compute, local_host: HostId) -> Vec<Report> {
 /// Whether a folder is on a remote file system. A later mount hides the earlier ones at and below
 /// its mount point.
 fn is_remote(table: &[Mount], folder: &Path) -> bool {
-    let is_share = |mount: &Mount| REMOTE.contains(&mount.kind.as_str());
+    let is_share = |mount: &Mount| REMOTE_FILE_SYSTEMS.contains(&mount.kind.as_str());
     let contains_folder = |mount: &&Mount| {
         folder.starts_with(&mount.mount_point)
             && (mount.mount_point != Path::new("/") || is_share(mount))

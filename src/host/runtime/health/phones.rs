@@ -89,7 +89,7 @@ impl<'a> Blocks<'a> {
         } else {
             self.blocked(system, summary.sources.iter().copied().filter(is_honest))
         };
-        let passage = self.passage(target, system, blocked_offices, &summary);
+        let passage = self.blocking_outcome(target, system, blocked_offices, &summary);
         let mut facts = PhoneFacts {
             outcomes: summary.outcomes,
             passage,
@@ -129,7 +129,7 @@ impl<'a> Blocks<'a> {
     /// Judges whether a system's phones are blocked. This host may have forgotten the office (the
     /// phones behind one address) of an open alert, or never have known it. So the log's known
     /// sources from the time of the alert count too.
-    fn passage(
+    fn blocking_outcome(
         self,
         target: &AlertTarget,
         system: &[IpAddr],

@@ -34,9 +34,9 @@ const PHONES_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a list of calls waits for another host, which may have to read them from its disk.
 const CALLS_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long another host's report is used before that host is asked again.
-const REPORT_IS_FRESH: Duration = Duration::from_millis(500);
+const REPORT_REFRESH_AFTER: Duration = Duration::from_millis(500);
 /// How long a report is shown when no newer one comes.
-const REPORT_LASTS: Duration = Duration::from_secs(15);
+const MAX_REPORT_AGE: Duration = Duration::from_secs(15);
 
 #[derive(Serialize, Deserialize)]
 enum PeerRequest {
@@ -95,7 +95,7 @@ impl HealthReports {
     fn cache_report(&self, host: HostId, health: HostHealth) {
         let now = self.host.clocks.now().monotonic;
         let mut reports = lock(&self.reports);
-        reports.retain(|_, (at, _)| now < *at + REPORT_LASTS);
+        reports.retain(|_, (at, _)| now < *at + MAX_REPORT_AGE);
         reports.insert(host, (now, Arc::new(health)));
     }
 
@@ -176,19 +176,19 @@ impl HealthReports {
 
 impl Health for HealthReports {
     fn own_report(&self) -> Arc<HostHealth> {
-        self.cached_report(self.host.identity.host, REPORT_LASTS)
+        self.cached_report(self.host.identity.host, MAX_REPORT_AGE)
             .unwrap_or_default()
     }
 
     fn report(&self, host: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>> {
         async move {
             if host != self.host.identity.host
-                && self.cached_report(host, REPORT_IS_FRESH).is_none()
+                && self.cached_report(host, REPORT_REFRESH_AFTER).is_none()
                 && let Some(health) = self.ask(host, PeerRequest::Report, REPORT_TIMEOUT).await
             {
                 self.cache_report(host, health);
             }
-            self.cached_report(host, REPORT_LASTS)
+            self.cached_report(host, MAX_REPORT_AGE)
         }
         .boxed()
     }

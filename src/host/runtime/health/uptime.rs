@@ -44,7 +44,7 @@ impl Uptime {
         self.since.is_some() || self.down.is_some()
     }
 
-    pub(super) fn see(&mut self, sample: ServiceSample, now: Timestamp) {
+    pub(super) fn record_sample(&mut self, sample: ServiceSample, now: Timestamp) {
         match sample {
             ServiceSample::Serves(at) => {
                 let since = *self.since.get_or_insert(at.max(self.last_down));
@@ -92,12 +92,12 @@ mod tests {
     #[test]
     fn a_silence_is_reported_until_the_log_has_it() {
         let mut uptime = Uptime::default();
-        uptime.see(ServiceSample::Serves(at(10)), at(11));
+        uptime.record_sample(ServiceSample::Serves(at(10)), at(11));
         assert_eq!(uptime.report(false, at(0), at(1)), None);
-        uptime.see(ServiceSample::Down(at(20), OutageCause::Silent), at(31));
+        uptime.record_sample(ServiceSample::Down(at(20), OutageCause::Silent), at(31));
         assert_eq!(uptime.report(true, at(0), at(1)), None);
-        uptime.see(ServiceSample::Serves(at(40)), at(41));
-        uptime.see(ServiceSample::Serves(at(44)), at(45));
+        uptime.record_sample(ServiceSample::Serves(at(40)), at(41));
+        uptime.record_sample(ServiceSample::Serves(at(44)), at(45));
         let report = uptime.report(false, at(0), at(1)).unwrap();
         assert_eq!(
             (report.since, report.down),
@@ -109,8 +109,8 @@ mod tests {
     #[test]
     fn a_moment_off_the_network_is_no_outage() {
         let mut uptime = Uptime::default();
-        uptime.see(ServiceSample::Down(at(20), OutageCause::Network), at(20));
-        uptime.see(ServiceSample::Serves(at(21)), at(22));
+        uptime.record_sample(ServiceSample::Down(at(20), OutageCause::Network), at(20));
+        uptime.record_sample(ServiceSample::Serves(at(21)), at(22));
         assert_eq!(uptime.report(false, at(0), at(1)), None);
     }
 }

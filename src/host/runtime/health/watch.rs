@@ -25,7 +25,7 @@ const RESTART_AFTER: Duration = Duration::from_secs(15);
 /// How long after an answer a server counts as answering.
 const ANSWER_LASTS: Duration = Duration::from_secs(60);
 /// Two measured start times belong to the same run if they differ by less than this.
-const SAME_RUN: Duration = Duration::from_secs(5);
+const SAME_RUN_TOLERANCE: Duration = Duration::from_secs(5);
 /// A server is in a crash loop once it has ended this often within this time.
 const REPEATED_ENDINGS: (usize, Duration) = (2, Duration::from_secs(600));
 /// A server has left a crash loop once it has run at least this long, and twice as long as its
@@ -89,7 +89,7 @@ impl Watch {
     pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
         let has_ended = self.run.is_some_and(|(last_length, at)| {
             length.is_none_or(|length| {
-                length < last_length || length + SAME_RUN < last_length + now.saturating_sub(at)
+                length < last_length || length + SAME_RUN_TOLERANCE < last_length + now.saturating_sub(at)
             })
         });
         if has_ended {
@@ -106,12 +106,12 @@ impl Watch {
     }
 
     /// Records that the server answered a phone or a trunk this long ago.
-    pub(super) fn served(&mut self, ago: Duration, now: Duration) {
+    pub(super) fn record_served(&mut self, ago: Duration, now: Duration) {
         if let Some(at) = now.checked_sub(ago)
             && self.run.is_none_or(|(length, _)| ago <= length)
         {
             self.served_at = Some(at);
-            self.answered(at);
+            self.record_answer(at);
         }
     }
 
@@ -119,14 +119,14 @@ impl Watch {
         self.phones = phones;
     }
 
-    fn answered(&mut self, at: Duration) {
+    fn record_answer(&mut self, at: Duration) {
         self.answered_at = self.answered_at.max(Some(at));
         self.misses = self.misses.filter(|(first, _)| at < *first);
     }
 
     /// Records that a check is sent now, if one is due. Traffic replaces the checks of a server
     /// that is required to answer. Any other server is checked until it has also answered a check.
-    pub(super) fn ask_if_due(&mut self, is_required: bool, now: Duration) -> bool {
+    pub(super) fn start_check_if_due(&mut self, is_required: bool, now: Duration) -> bool {
         let (last, interval) = match (is_required, self.answered_at) {
             (false, _) => (self.asked_at, ASK_INTERVAL_WHILE_IGNORED),
             (true, None) if !self.is_unreachable => (self.asked_at, ASK_INTERVAL_WHILE_STARTING),
@@ -144,7 +144,7 @@ impl Watch {
     }
 
     /// Records the reply to the last check, unless that check was sent to an earlier run.
-    pub(super) fn replied(&mut self, reply: HealthCheckResult) {
+    pub(super) fn record_reply(&mut self, reply: HealthCheckResult) {
         let Some(asked_at) = self.asked_at else {
             return;
         };
@@ -155,11 +155,11 @@ impl Watch {
             .is_only_nearby()
             .then(|| self.nearby_since.unwrap_or(asked_at));
         match reply {
-            HealthCheckResult::Answered => self.answered(asked_at),
+            HealthCheckResult::Answered => self.record_answer(asked_at),
             HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway
                 if self.may_drop_unknown_sources(asked_at) =>
             {
-                self.answered(asked_at)
+                self.record_answer(asked_at)
             }
             HealthCheckResult::Silent
             | HealthCheckResult::Nearby
@@ -218,7 +218,7 @@ impl Watch {
     }
 
     /// Forgets the replies, because the server's health check has changed.
-    pub(super) fn check_changed(&mut self) {
+    pub(super) fn reset_checks(&mut self) {
         self.asked_at = None;
         self.misses = None;
         self.is_unreachable = false;
@@ -352,10 +352,10 @@ mod tests {
         let poll = |at| {
             watch.follow_run(Some(seconds(at)), seconds(at));
             if serves {
-                watch.served(Duration::ZERO, seconds(at));
+                watch.record_served(Duration::ZERO, seconds(at));
             }
-            if watch.ask_if_due(true, seconds(at)) {
-                watch.replied(if answers(at) {
+            if watch.start_check_if_due(true, seconds(at)) {
+                watch.record_reply(if answers(at) {
                     HealthCheckResult::Answered
                 } else {
                     HealthCheckResult::Silent
@@ -404,10 +404,10 @@ mod tests {
             watch.follow_run(Some(seconds(at)), seconds(at));
             watch.note_phones(phones);
             if serves_at == Some(at) {
-                watch.served(Duration::ZERO, seconds(at));
+                watch.record_served(Duration::ZERO, seconds(at));
             }
-            if watch.ask_if_due(true, seconds(at)) {
-                watch.replied(if at < open_until {
+            if watch.start_check_if_due(true, seconds(at)) {
+                watch.record_reply(if at < open_until {
                     HealthCheckResult::Answered
                 } else {
                     HealthCheckResult::Nearby
@@ -469,8 +469,8 @@ mod tests {
             let mut watch = Watch::default();
             for (reply, at) in replies.iter().zip((0..).step_by(4)) {
                 watch.follow_run(Some(seconds(at)), seconds(at));
-                assert!(watch.ask_if_due(true, seconds(at)));
-                watch.replied(*reply);
+                assert!(watch.start_check_if_due(true, seconds(at)));
+                watch.record_reply(*reply);
             }
             watch.is_answering(seconds(10))
         };
@@ -486,10 +486,10 @@ mod tests {
     fn a_new_run_owes_its_own_answer() {
         let mut watch = Watch::default();
         assert!(!watch.follow_run(Some(seconds(500)), seconds(10)));
-        assert!(watch.ask_if_due(true, seconds(10)));
+        assert!(watch.start_check_if_due(true, seconds(10)));
         assert!(watch.follow_run(Some(seconds(1)), seconds(12)));
-        watch.replied(HealthCheckResult::Answered);
-        watch.served(seconds(2), seconds(12));
+        watch.record_reply(HealthCheckResult::Answered);
+        watch.record_served(seconds(2), seconds(12));
         assert_eq!(
             watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)),
             ServerCondition::Starting
@@ -503,14 +503,14 @@ mod tests {
     #[test]
     fn an_answer_on_its_former_host_is_none_of_a_new_run() {
         let mut watch = Watch::default();
-        watch.served(seconds(3), seconds(10));
+        watch.record_served(seconds(3), seconds(10));
         watch.follow_run(Some(seconds(1)), seconds(12));
         assert_eq!(
             watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)),
             ServerCondition::Starting
         );
-        assert!(watch.ask_if_due(true, seconds(12)));
-        watch.replied(HealthCheckResult::Nearby);
+        assert!(watch.start_check_if_due(true, seconds(12)));
+        watch.record_reply(HealthCheckResult::Nearby);
         assert!(!watch.is_answering(seconds(12)));
     }
 

@@ -51,12 +51,12 @@ pub(crate) struct Notifier {
     key: Option<SharedKey>,
     tests: Semaphore,
     /// The access token of the last mail that was accepted.
-    token: Mutex<Option<KeptToken>>,
+    token: Mutex<Option<CachedToken>>,
 }
 
 /// A cached access token, with the settings that it belongs to and its expiry by the monotonic
 /// clock.
-struct KeptToken {
+struct CachedToken {
     server: MailServer,
     text: String,
     until: Duration,
@@ -156,7 +156,7 @@ impl Notifier {
             let incident =
                 incidents::of_message(message, context.entry.as_ref(), &self.host.cluster());
             let incident = incident.ok_or_else(|| Undelivered::permanent(ERASED_DATA_REASON))?;
-            return self.post_again(&incident, message.attempts).await;
+            return self.post_attempt(&incident, message.attempts).await;
         };
         if let Some(sealed) = encrypted_login_link(&context) {
             context.link = Some(
@@ -219,11 +219,11 @@ impl Notifier {
 
     /// Posts an incident to the configured webhook.
     async fn post(&self, incident: &incidents::Incident) -> Result<(), Undelivered> {
-        self.post_again(incident, 1).await
+        self.post_attempt(incident, 1).await
     }
 
     /// Posts an incident as the attempt with this number.
-    async fn post_again(
+    async fn post_attempt(
         &self,
         incident: &incidents::Incident,
         attempt: u32,
@@ -274,7 +274,7 @@ impl Notifier {
             .take()
             .filter(|cached| cached.server == *server && started < cached.until);
         let (password, until) = match cached {
-            Some(KeptToken { text, until, .. }) => (Some(text), Some(until)),
+            Some(CachedToken { text, until, .. }) => (Some(text), Some(until)),
             None => self
                 .password_or_token(server, started)
                 .await
@@ -291,7 +291,7 @@ impl Notifier {
             at,
         };
         self.fetcher().send_mail(mail, timeout, dialogue).await?;
-        *self.token() = password.zip(until).map(|(text, until)| KeptToken {
+        *self.token() = password.zip(until).map(|(text, until)| CachedToken {
             server: server.clone(),
             text,
             until,
@@ -322,7 +322,7 @@ impl Notifier {
         ))
     }
 
-    fn token(&self) -> MutexGuard<'_, Option<KeptToken>> {
+    fn token(&self) -> MutexGuard<'_, Option<CachedToken>> {
         self.token.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

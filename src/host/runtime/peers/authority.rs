@@ -24,7 +24,7 @@ use rustls_pki_types::pem::PemObject;
 use crate::runtime::identity::{remove, rename};
 
 /// How many bytes of a prepared key's hash go into its file name.
-const MARK_BYTES: usize = 8;
+const HASH_PREFIX_BYTES: usize = 8;
 
 /// Lists the trusted CAs: first those in the host's own file that are not retired, then those that
 /// the log has added.
@@ -112,7 +112,7 @@ impl KeyFile {
 
     /// The path at which a prepared key is stored until the log has its CA.
     fn prepared_path(&self, hash: &[u8; 32]) -> PathBuf {
-        let hash_prefix = data_encoding::HEXLOWER.encode(hash.split_at(MARK_BYTES).0);
+        let hash_prefix = data_encoding::HEXLOWER.encode(hash.split_at(HASH_PREFIX_BYTES).0);
         let mut name = self.0.as_os_str().to_owned();
         name.push(format!(".{hash_prefix}.new"));
         PathBuf::from(name)

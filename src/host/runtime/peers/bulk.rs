@@ -29,12 +29,12 @@ use crate::runtime::selftest::SelfTest;
 use crate::shared_files::SharedFiles;
 
 /// A voter's request for the CA's key.
-pub(crate) const WANTS_CA_KEY: &[u8] = b"ca-key";
+pub(crate) const CA_KEY_REQUEST: &[u8] = b"ca-key";
 /// A request to the leader for a new CA, followed by the user's name. The answer is the hash of the
 /// new key.
-const WANTS_AUTHORITY: &[u8] = b"new-authority:";
+const NEW_AUTHORITY_REQUEST: &[u8] = b"new-authority:";
 /// A request for a new CA that carries the caller's credential.
-const WANTS_AUTHORITY_AS: &[u8] = b"new-authority-as:";
+const NEW_AUTHORITY_AS_CALLER_REQUEST: &[u8] = b"new-authority-as:";
 
 pub(crate) struct Source {
     pub(crate) history: History<StdDisk>,
@@ -85,10 +85,10 @@ impl BulkSource for Source {
     }
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
-        if let Some(caller_bytes) = request.strip_prefix(WANTS_AUTHORITY) {
+        if let Some(caller_bytes) = request.strip_prefix(NEW_AUTHORITY_REQUEST) {
             return self.rotate(from, wire::actor(caller_bytes).into());
         }
-        if let Some(caller_bytes) = request.strip_prefix(WANTS_AUTHORITY_AS) {
+        if let Some(caller_bytes) = request.strip_prefix(NEW_AUTHORITY_AS_CALLER_REQUEST) {
             return self.rotate(
                 from,
                 wire::decode_caller(caller_bytes).map_err(|error| error.to_string())?,
@@ -112,7 +112,7 @@ impl BulkSource for Source {
         if let Some(answer) = self.tokio.block_on(self.metrics.answer(from, &request)) {
             return answer;
         }
-        if request != WANTS_CA_KEY {
+        if request != CA_KEY_REQUEST {
             return Err("this version does not know the request".to_owned());
         }
         let overview = self.host.overview().clone();
@@ -158,8 +158,8 @@ pub(crate) async fn ask_for_authority(
 ) -> anyhow::Result<[u8; 32]> {
     let mut client = host.connect(leader, address).await?;
     let request = match wire::encode_caller(by) {
-        Some(encoded_caller) => [WANTS_AUTHORITY_AS, &encoded_caller].concat(),
-        None => [WANTS_AUTHORITY, &wire::actor_bytes(&by.actor)].concat(),
+        Some(encoded_caller) => [NEW_AUTHORITY_AS_CALLER_REQUEST, &encoded_caller].concat(),
+        None => [NEW_AUTHORITY_REQUEST, &wire::actor_bytes(&by.actor)].concat(),
     };
     let answer = client.owner(request.into()).await?;
     answer

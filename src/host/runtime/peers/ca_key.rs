@@ -11,7 +11,7 @@ use log_format::ids::HostId;
 use node::{ClusterOverview, Trust};
 
 use super::authority::{KeyFile, newest};
-use super::bulk::WANTS_CA_KEY;
+use super::bulk::CA_KEY_REQUEST;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
@@ -58,7 +58,7 @@ impl CaKeyTask {
             .address_of(host)
             .context("the host's address is not known")?;
         let mut client = self.host.connect(host, address).await?;
-        let key = client.owner(Bytes::from_static(WANTS_CA_KEY)).await?;
+        let key = client.owner(Bytes::from_static(CA_KEY_REQUEST)).await?;
         let key = std::str::from_utf8(&key)?;
         if let Some(newest) = newest(trust) {
             anyhow::ensure!(

@@ -35,9 +35,9 @@ const POLL_INTERVAL_SHORT: Duration = Duration::from_secs(10);
 /// leader renews first.
 pub(crate) const POLL_INTERVAL_URGENT: Duration = Duration::from_secs(2);
 /// For this long after its start, a host may be missing from the log without a warning.
-const STARTING: Duration = Duration::from_secs(60);
+const STARTUP_GRACE: Duration = Duration::from_secs(60);
 /// The maximum number of hosts that are asked, one after the other, until one signs.
-const MAX_ASKED: usize = 8;
+const MAX_HOSTS_ASKED: usize = 8;
 
 pub(crate) struct CertificateTask {
     pub(crate) host: Arc<HostHandle>,
@@ -71,13 +71,13 @@ impl BackgroundTask for CertificateTask {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         self.trust.mark_unchanged();
-        let polled = match self.follow_the_log() {
+        let polled = match self.update_trust_from_log() {
             Ok(()) => self.poll().await,
             Err(error) => Err(error),
         };
         let (pause, problem) = match polled {
             Ok(pause) => (pause, None),
-            Err(error) if now < STARTING && error.to_string().ends_with(NOT_RECORDED) => {
+            Err(error) if now < STARTUP_GRACE && error.to_string().ends_with(NOT_RECORDED) => {
                 (POLL_INTERVAL_URGENT, None)
             }
             Err(error) => {
@@ -85,7 +85,7 @@ impl BackgroundTask for CertificateTask {
                 tracing::warn!(error, "cannot renew the certificate; trying again soon");
                 // Retry soon after a start, since the host that can sign may have started a moment
                 // later.
-                let is_urgent = now < STARTING && self.is_out_of_date();
+                let is_urgent = now < STARTUP_GRACE && self.is_out_of_date();
                 (
                     if is_urgent {
                         POLL_INTERVAL_URGENT
@@ -107,7 +107,7 @@ impl BackgroundTask for CertificateTask {
 impl CertificateTask {
     /// Updates the trusted CAs from the log, and switches to a key that was prepared for the newest
     /// CA.
-    pub(crate) fn follow_the_log(&self) -> anyhow::Result<()> {
+    pub(crate) fn update_trust_from_log(&self) -> anyhow::Result<()> {
         let trust = self.host.state.trust.borrow().clone();
         self.ca_key
             .adopt(&trust)
@@ -157,7 +157,7 @@ impl CertificateTask {
         let newest = authority::newest(&self.host.state.trust.borrow());
         let has_old_signer =
             newest.is_some() && self.host.state.certificates.borrow().signer != newest;
-        if !is_due && has_old_signer && !self.does_the_leader_sign_with(newest) {
+        if !is_due && has_old_signer && !self.leader_signs_with(newest) {
             return Ok(POLL_INTERVAL_URGENT);
         }
         if !is_due && !has_old_signer {
@@ -248,7 +248,7 @@ impl CertificateTask {
 
     /// Whether the leader has renewed its own certificate under the CA `newest`. The leader renews
     /// before all other hosts.
-    fn does_the_leader_sign_with(&self, newest: Option<[u8; 32]>) -> bool {
+    fn leader_signs_with(&self, newest: Option<[u8; 32]>) -> bool {
         let overview = self.host.overview().clone();
         let Some(overview) = overview else {
             return false;
@@ -283,7 +283,7 @@ impl CertificateTask {
             .chain(&members);
         let mut refusal = None;
         let mut last_error = None;
-        for (member, address) in candidates.take(MAX_ASKED) {
+        for (member, address) in candidates.take(MAX_HOSTS_ASKED) {
             let address = self.host.paths.route(*member, *address);
             match join::renew(tls, self.host.identity.cluster, this_host, address, key).await {
                 Ok(Certified::Elsewhere { .. }) => {}

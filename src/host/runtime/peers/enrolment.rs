@@ -62,7 +62,7 @@ impl JoinHandler for EnrolmentService {
 
     fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
         Box::pin(async move {
-            self.certify_again(host, &public_key)
+            self.renew_certificate(host, &public_key)
                 .await
                 .unwrap_or_else(|declined| declined)
         })
@@ -196,7 +196,7 @@ impl EnrolmentService {
         })
     }
 
-    async fn certify_again(&self, host: HostId, public_key: &[u8]) -> Result<Certified, Declined> {
+    async fn renew_certificate(&self, host: HostId, public_key: &[u8]) -> Result<Certified, Declined> {
         self.require_leader()?;
         let authority = self.authority().await?;
         let row = self

@@ -17,7 +17,7 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::shared_files::{MAX_FILE_BYTES, SharedFileError, SharedFiles};
 
 /// Request for a part of a file; the digest and the offset follow.
-const WANTS_PART: &[u8] = b"shared-file:";
+const PART_REQUEST_PREFIX: &[u8] = b"shared-file:";
 /// How often missing files are asked for, and unused ones removed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -55,7 +55,7 @@ impl BackgroundTask for FileSyncTask {
                 problem = Some(format!("file {digest}: {error}"));
             }
         }
-        self.remove_others(&referenced).await;
+        self.remove_unreferenced(&referenced).await;
         self.known = referenced;
         self.next = self.host.clocks.now().monotonic + RETRY_INTERVAL;
         let next = Next::OnLogOrAfter(RETRY_INTERVAL);
@@ -75,7 +75,7 @@ impl FileSyncTask {
         }
     }
 
-    async fn remove_others(&self, referenced: &BTreeMap<FileDigest, u64>) {
+    async fn remove_unreferenced(&self, referenced: &BTreeMap<FileDigest, u64>) {
         let files = Arc::clone(&self.shared_files);
         let referenced = referenced.keys().copied().collect::<BTreeSet<_>>();
         if let Ok(1..) = tokio::task::spawn_blocking(move || files.keep_only(&referenced)).await {
@@ -132,13 +132,13 @@ impl FileSyncTask {
 
 fn request(digest: FileDigest, offset: usize) -> Bytes {
     let offset = u64::try_from(offset).unwrap_or(u64::MAX).to_be_bytes();
-    [WANTS_PART, &digest.get(), &offset].concat().into()
+    [PART_REQUEST_PREFIX, &digest.get(), &offset].concat().into()
 }
 
 /// Answers a request for a part of a file; `None` if it is another request.
 pub(crate) fn answer(files: &SharedFiles, request: &[u8]) -> Option<Result<Bytes, String>> {
     let (digest, offset) = request
-        .strip_prefix(WANTS_PART)?
+        .strip_prefix(PART_REQUEST_PREFIX)?
         .split_first_chunk::<32>()?;
     let offset = u64::from_be_bytes(offset.try_into().ok()?);
     let part = files.part(FileDigest::new(*digest), offset, MAX_PART);

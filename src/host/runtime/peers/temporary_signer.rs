@@ -21,7 +21,7 @@ use crate::runtime::handle::HostHandle;
 
 /// How far a temporary certificate is backdated, which is as far as it is valid ahead. A wrong
 /// clock may be why it is needed.
-const DATED_BACK: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+const BACKDATED_BY: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
 pub(crate) struct TemporarySigner {
     pub(crate) host: Arc<HostHandle>,
@@ -56,7 +56,7 @@ impl TemporarySigner {
         let authority = Authority::load(subject.cluster, String::from_utf8(ca_pem.clone())?, key)?;
         let (earliest, latest) = self.host.clocks.between();
         let mut certificate =
-            authority.sign(&subject, public_key, earliest.before(DATED_BACK), latest)?;
+            authority.sign(&subject, public_key, earliest.before(BACKDATED_BY), latest)?;
         certificate.extend(link);
         tracing::warn!(host = %member, "signed a stopgap: the certificate is out of date, and nobody leads");
         Ok((certificate.into_bytes(), ca_pem))

@@ -35,9 +35,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the list of hosts waits for a load that needs no sample.
 const RECENT_LOAD_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long the metrics of a minute are shown when no newer ones come.
-const LATEST_LASTS: Duration = Duration::from_secs(180);
+const MAX_METRICS_AGE: Duration = Duration::from_secs(180);
 /// How long a host's load is shown, as stale, when no newer one comes.
-const LOAD_LASTS: Duration = Duration::from_secs(3_600);
+const MAX_LOAD_AGE: Duration = Duration::from_secs(3_600);
 
 #[derive(Serialize, Deserialize)]
 enum PeerRequest {
@@ -158,10 +158,10 @@ impl MetricsReports {
     }
 
     /// Caches a host's load, or returns the cached one if `load` is `None`.
-    fn or_last(&self, host: HostId, load: Option<HostLoad>) -> HostLoad {
+    fn cache_or_last_load(&self, host: HostId, load: Option<HostLoad>) -> HostLoad {
         let now = self.host.clocks.now();
         let mut loads = lock(&self.loads);
-        loads.retain(|_, (at, _)| now.monotonic < at.monotonic + LOAD_LASTS);
+        loads.retain(|_, (at, _)| now.monotonic < at.monotonic + MAX_LOAD_AGE);
         let last = loads.get(&host).map(|(at, last)| HostLoad {
             stale_since: last.stale_since.clone().or(Some(at.wall.into())),
             ..last.clone()
@@ -188,7 +188,7 @@ impl ResourceMetrics for MetricsReports {
     fn latest(&self) -> Arc<LatestMetrics> {
         let now = self.host.clocks.now().monotonic;
         let (at, latest) = lock(&self.latest).clone();
-        if now < at + LATEST_LASTS {
+        if now < at + MAX_METRICS_AGE {
             latest
         } else {
             Arc::default()
@@ -283,7 +283,7 @@ impl ResourceMetrics for MetricsReports {
             } else {
                 self.ask(host, PeerRequest::Load, ANSWER_TIMEOUT).await
             };
-            self.or_last(host, load)
+            self.cache_or_last_load(host, load)
         }
         .boxed()
     }

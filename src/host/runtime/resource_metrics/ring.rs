@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 const SLOT_BYTES: usize = 64;
 const MINUTES: u32 = 24 * 60;
 const HOURS: u32 = 90 * 24;
-const MINUTES_OF_AN_HOUR: u32 = 60;
+const MINUTES_PER_HOUR: u32 = 60;
 /// The size of both rings together.
 pub(super) const RING_BYTES: usize = (MINUTES + HOURS) as usize * SLOT_BYTES;
 const UNKNOWN: u64 = u64::MAX;
@@ -199,21 +199,21 @@ fn slot(step: HistoryStep, number: u32) -> Range<usize> {
 }
 
 fn minutes_of(hour: u32) -> Range<u32> {
-    hour.saturating_mul(MINUTES_OF_AN_HOUR)
-        ..hour.saturating_add(1).saturating_mul(MINUTES_OF_AN_HOUR)
+    hour.saturating_mul(MINUTES_PER_HOUR)
+        ..hour.saturating_add(1).saturating_mul(MINUTES_PER_HOUR)
 }
 
 /// The bytes that [`Ring::record`] reads for this minute: the slots of all minutes of its hour.
 pub(super) fn read_for(minute: u32) -> Range<usize> {
-    let start = slot(HistoryStep::Minute, minute - minute % MINUTES_OF_AN_HOUR).start;
-    start..start + MINUTES_OF_AN_HOUR as usize * SLOT_BYTES
+    let start = slot(HistoryStep::Minute, minute - minute % MINUTES_PER_HOUR).start;
+    start..start + MINUTES_PER_HOUR as usize * SLOT_BYTES
 }
 
 /// The bytes that [`Ring::record`] writes: the slots of the minute and of its hour.
 pub(super) fn written_for(minute: u32) -> [Range<usize>; 2] {
     [
         slot(HistoryStep::Minute, minute),
-        slot(HistoryStep::Hour, minute / MINUTES_OF_AN_HOUR),
+        slot(HistoryStep::Hour, minute / MINUTES_PER_HOUR),
     ]
 }
 
@@ -248,10 +248,10 @@ impl Ring {
                 values: values.or(earlier.unwrap_or_default()),
             },
         );
-        self.sum_up(number / MINUTES_OF_AN_HOUR);
+        self.recompute_hour(number / MINUTES_PER_HOUR);
     }
 
-    fn sum_up(&mut self, hour: u32) {
+    fn recompute_hour(&mut self, hour: u32) {
         let minutes = minutes_of(hour).filter_map(|minute| self.get(HistoryStep::Minute, minute));
         let values = Values::of_hour(&Vec::from_iter(minutes.map(|point| point.values)));
         self.put(
@@ -338,12 +338,12 @@ impl Ring {
             .minutes
             .iter()
             .filter(|point| day.contains(&point.number));
-        let hours = BTreeSet::from_iter(minutes.map(|point| point.number / MINUTES_OF_AN_HOUR));
+        let hours = BTreeSet::from_iter(minutes.map(|point| point.number / MINUTES_PER_HOUR));
         for hour in hours
             .into_iter()
             .filter(|hour| day.contains(&minutes_of(*hour).start))
         {
-            self.sum_up(hour);
+            self.recompute_hour(hour);
         }
     }
 }

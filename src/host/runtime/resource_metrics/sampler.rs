@@ -27,7 +27,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 const SECOND_SAMPLE_AFTER: Duration = Duration::from_secs(3);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(20);
 
-struct Sampled {
+struct SampledServer {
     /// Since when the server has had its current state in the log.
     since: Timestamp,
     rates: Rates,
@@ -39,7 +39,7 @@ struct Sampled {
 pub(crate) struct SamplerTask {
     shared: Arc<MetricsReports>,
     health: Arc<dyn Health>,
-    servers: BTreeMap<ServerId, Sampled>,
+    servers: BTreeMap<ServerId, SampledServer>,
     /// The minute of the last sample of all servers, and the machine at that time.
     last: (Option<u32>, Machine),
     latest: LatestMetrics,
@@ -60,7 +60,7 @@ impl BackgroundTask for SamplerTask {
             self.latest.host = machine.load_since(&self.last.1);
             self.last = (Some(minute), machine);
         }
-        let is_due = |server: &Sampled| {
+        let is_due = |server: &SampledServer| {
             is_new_minute || (server.early.0 > 0 && server.early.1 <= now.monotonic)
         };
         let due = Vec::from_iter(
@@ -110,7 +110,7 @@ impl SamplerTask {
             let unchanged = former
                 .remove(&server.id)
                 .filter(|server| server.since == since);
-            let fresh_state = || Sampled {
+            let fresh_state = || SampledServer {
                 since,
                 rates: Rates::default(),
                 early: (2, Duration::ZERO),

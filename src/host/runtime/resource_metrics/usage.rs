@@ -72,7 +72,7 @@ impl BackgroundTask for UsageTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.shared.host.clocks.now().monotonic;
-        let (read_interval, save_interval) = self.pace();
+        let (read_interval, save_interval) = self.intervals();
         let is_due =
             |last: Option<Duration>, interval| last.is_none_or(|last| last + interval <= now);
         if is_due(self.read_at, read_interval) {
@@ -131,7 +131,7 @@ impl UsageTask {
     }
 
     /// How often to read the counters, and how often to save.
-    fn pace(&self) -> (Duration, Duration) {
+    fn intervals(&self) -> (Duration, Duration) {
         let local_host = self.shared.host.identity.host;
         let views = self.shared.host.views();
         let compute = &views.compute;

@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a new key is kept until an event uses it. That is far longer than a command waits for a
 /// leader.
-const PENDING_FOR: Duration = Duration::from_secs(600);
+const MAX_PENDING_TIME: Duration = Duration::from_secs(600);
 
 pub(crate) struct SecretKeyTask {
     vault: Vault,
@@ -30,7 +30,7 @@ pub(crate) struct SecretKeyTask {
     used: BTreeSet<SecretId>,
     /// The keys of sent mails at the last check. They are in use too briefly to appear in `used`.
     spent: BTreeSet<SecretId>,
-    waiting: Waiting,
+    waiting: PendingSince,
     /// When the next check is due, by the monotonic clock.
     next: Duration,
     problem: Option<String>,
@@ -69,7 +69,7 @@ impl SecretKeyTask {
             vault,
             used: BTreeSet::new(),
             spent: BTreeSet::new(),
-            waiting: Waiting::default(),
+            waiting: PendingSince::default(),
             next: Duration::ZERO,
             problem: None,
         }
@@ -177,16 +177,16 @@ impl KeyDiff {
 /// Since when this process knows each pending key. A file's modification time is not used, since it
 /// would depend on a clock that may be wrong.
 #[derive(Default)]
-struct Waiting(BTreeMap<SecretId, Duration>);
+struct PendingSince(BTreeMap<SecretId, Duration>);
 
-impl Waiting {
+impl PendingSince {
     /// Returns the pending keys that have waited so long that their event will not come any more.
     fn overdue(&mut self, pending: &BTreeSet<SecretId>, now: Duration) -> BTreeSet<SecretId> {
         self.0.retain(|id, _| pending.contains(id));
         pending
             .iter()
             .copied()
-            .filter(|id| *self.0.entry(*id).or_insert(now) + PENDING_FOR <= now)
+            .filter(|id| *self.0.entry(*id).or_insert(now) + MAX_PENDING_TIME <= now)
             .collect()
     }
 }
@@ -198,19 +198,19 @@ mod tests {
     #[test]
     fn each_pending_key_waits_its_own_time() {
         let [early, late] = [1, 2].map(|byte| SecretId::new([byte; 16]));
-        let mut waiting = Waiting::default();
-        let start = 5 * PENDING_FOR;
+        let mut waiting = PendingSince::default();
+        let start = 5 * MAX_PENDING_TIME;
         assert_eq!(waiting.overdue(&[early].into(), start), [].into());
         assert_eq!(
-            waiting.overdue(&[early, late].into(), start + PENDING_FOR / 2),
+            waiting.overdue(&[early, late].into(), start + MAX_PENDING_TIME / 2),
             [].into()
         );
         assert_eq!(
-            waiting.overdue(&[early, late].into(), start + PENDING_FOR),
+            waiting.overdue(&[early, late].into(), start + MAX_PENDING_TIME),
             [early].into()
         );
         assert_eq!(
-            waiting.overdue(&[].into(), start + 2 * PENDING_FOR),
+            waiting.overdue(&[].into(), start + 2 * MAX_PENDING_TIME),
             [].into()
         );
         assert!(waiting.0.is_empty());

@@ -33,7 +33,7 @@ const MAX_PERMITS: usize = 2;
 const ATTEMPTS: usize = 4;
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-const NOT_HERE: &str =
+const NOT_A_KEY_HOLDER: &str =
     "only hosts that may vote keep passwords, and this one may not; use another host";
 
 /// This host's keys, and its access to those of the other hosts.
@@ -220,7 +220,7 @@ impl Vault {
                 self.host.overview().is_some(),
                 "this host has just started; try again"
             );
-            ensure!(self.is_key_holder(), NOT_HERE);
+            ensure!(self.is_key_holder(), NOT_A_KEY_HOLDER);
             timeout(TIMEOUT, work)
                 .await
                 .ok()

@@ -11,7 +11,7 @@ use node::wire::MAX_REPORTED;
 use super::options_sender::may_ask;
 
 /// The default SIP port.
-const SIP: u16 = 5060;
+const DEFAULT_SIP_PORT: u16 = 5060;
 
 /// The sources from which the systems to test are chosen.
 pub(super) struct Known<'a> {
@@ -40,7 +40,7 @@ impl Known<'_> {
     /// The systems to test, configured ones first, at most [`MAX_REPORTED`].
     pub(super) fn candidates(&self) -> Vec<Candidate> {
         let ports = || self.sip_ports.iter().map(|range| range.first);
-        let default_port = ports().next().unwrap_or(SIP);
+        let default_port = ports().next().unwrap_or(DEFAULT_SIP_PORT);
         let configured = self
             .config
             .systems

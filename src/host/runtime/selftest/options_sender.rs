@@ -27,13 +27,13 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a test's sockets stay open; its three rounds take a few seconds.
 const KEPT_FOR: Duration = Duration::from_secs(30);
 /// The burst of each host's rate limit, which is enough for the largest test.
-const MOST_AT_ONCE: u32 = 1_024;
+const RATE_LIMIT_BURST: u32 = 1_024;
 /// How many requests are added to a host's allowance each second.
-const MORE_EACH_SECOND: u32 = 8;
+const RATE_LIMIT_PER_SECOND: u32 = 8;
 /// The most bytes that are read of an answer.
 const MAX_ANSWER: usize = 4_096;
 /// Prefix of every Call-ID.
-const CALL_ID: &str = "palisade-selftest-";
+const CALL_ID_PREFIX: &str = "palisade-selftest-";
 
 /// Sends OPTIONS requests on behalf of other hosts. It has one entry for each host.
 #[derive(Default)]
@@ -78,7 +78,7 @@ impl OptionsSender {
                 refusal,
             });
         }
-        let answered = sockets.converse(question.round, unanswered).await;
+        let answered = sockets.send_until_answered(question.round, unanswered).await;
         for answers in answers.iter_mut() {
             answers.has_answered = answered.contains(&answers.number);
         }
@@ -177,7 +177,7 @@ impl Sockets {
 
     /// Sends requests until all systems have answered or the time is over. Returns the numbers of
     /// those that answered.
-    async fn converse(
+    async fn send_until_answered(
         &self,
         round: u32,
         mut unanswered: BTreeMap<u32, (SocketAddr, SocketAddr)>,
@@ -254,7 +254,7 @@ async fn receive(socket: Option<&UdpSocket>, bytes: &mut [u8]) -> usize {
 
 /// The round and the system's number in a request or answer with this token.
 pub(super) fn numbers_of(message: &[u8], token: &[u8; 16]) -> Option<(u32, u32)> {
-    let prefix = format!("{CALL_ID}{}-", hex(token));
+    let prefix = format!("{CALL_ID_PREFIX}{}-", hex(token));
     let at = memchr::memmem::find(message, prefix.as_bytes())?;
     let rest = message.get(at + prefix.len()..)?;
     let end = rest
@@ -290,7 +290,7 @@ impl OptionsRequest<'_> {
              Max-Forwards: 70\r\n\
              From: <sip:palisade@{source}>;tag={round}{number}\r\n\
              To: <sip:{system}>\r\n\
-             Call-ID: {CALL_ID}{token}-{round}-{number}@{}\r\n\
+             Call-ID: {CALL_ID_PREFIX}{token}-{round}-{number}@{}\r\n\
              CSeq: {} OPTIONS\r\n\
              Contact: <sip:palisade@{source}>\r\n\
              Accept: application/sdp\r\n\
@@ -351,13 +351,13 @@ impl Allowance {
             .map_or(0, |at| now.saturating_duration_since(at).as_secs());
         let refill = u32::try_from(elapsed_seconds)
             .unwrap_or(u32::MAX)
-            .saturating_mul(MORE_EACH_SECOND);
+            .saturating_mul(RATE_LIMIT_PER_SECOND);
         if self.at.is_none() || refill != 0 {
             self.at = Some(now);
         }
         self.used = self.used.saturating_sub(refill);
         let used = self.used.saturating_add(count);
-        let is_allowed = used <= MOST_AT_ONCE;
+        let is_allowed = used <= RATE_LIMIT_BURST;
         if is_allowed {
             self.used = used;
         }
@@ -431,10 +431,10 @@ mod tests {
     fn a_host_may_test_itself_again_but_not_for_ever() {
         let mut allowance = Allowance::default();
         let start = Instant::now();
-        assert!(allowance.take(MOST_AT_ONCE, start));
+        assert!(allowance.take(RATE_LIMIT_BURST, start));
         assert!(!allowance.take(1, start));
         let later = start + Duration::from_secs(1);
-        assert!(allowance.take(MORE_EACH_SECOND, later) && !allowance.take(1, later));
-        assert!(allowance.take(MOST_AT_ONCE, start + Duration::from_secs(3_600)));
+        assert!(allowance.take(RATE_LIMIT_PER_SECOND, later) && !allowance.take(1, later));
+        assert!(allowance.take(RATE_LIMIT_BURST, start + Duration::from_secs(3_600)));
     }
 }

@@ -25,7 +25,7 @@ const MAX_SOURCES: usize = 4;
 /// The maximum number of systems in one test.
 const MAX_SYSTEMS: usize = node::wire::MAX_REPORTED;
 /// The lengths of the "cooked" capture header of Linux's `any` device, in versions 1 and 2.
-const COOKED: [usize; 2] = [16, 20];
+const COOKED_HEADER_BYTES: [usize; 2] = [16, 20];
 
 type Seen = BTreeMap<u32, BTreeSet<SocketAddr>>;
 
@@ -123,7 +123,7 @@ pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
     while !close_waiter.is_finished() {
         if let Some(request) = capture
             .next()?
-            .and_then(|frame| question_in(&frame, &token))
+            .and_then(|frame| test_request_in(&frame, &token))
         {
             reports.send(&request)?;
         }
@@ -142,10 +142,10 @@ fn note(seen: &mut Seen, number: u32, source: SocketAddr) {
 }
 
 /// The system's number and the sender, if the frame is a request of this test.
-fn question_in(frame: &Frame<'_>, token: &[u8; 16]) -> Option<(u32, SocketAddr)> {
+fn test_request_in(frame: &Frame<'_>, token: &[u8; 16]) -> Option<(u32, SocketAddr)> {
     // Nearly every frame is rejected here.
     let (_, number) = numbers_of(frame.bytes, token)?;
-    let [cooked, cooked_2] = COOKED;
+    let [cooked, cooked_2] = COOKED_HEADER_BYTES;
     let packet = match frame.link {
         LinkType::Ethernet => LaxSlicedPacket::from_ethernet(frame.bytes).ok()?,
         LinkType::LinuxCooked => LaxSlicedPacket::from_ip(frame.bytes.get(cooked..)?).ok()?,
@@ -198,7 +198,7 @@ mod tests {
             original_length,
             number: 1,
         };
-        question_in(&frame, &[7; 16])
+        test_request_in(&frame, &[7; 16])
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub(super) struct BridgeSensor {
 
 /// The bridges to watch. Those with port forwards come first, since no other sensor judges the
 /// forwarded traffic.
-fn wanted(compute: &Compute, host: HostId) -> Vec<String> {
+fn bridges_to_watch(compute: &Compute, host: HostId) -> Vec<String> {
     let local_servers = compute
         .forwards()
         .map(|(server, _)| server)
@@ -60,7 +60,7 @@ pub(super) fn follow(
         std::thread::park_timeout(POLL_INTERVAL);
         let current_revision = Some(host.views().compute.revision());
         if std::mem::replace(&mut revision, current_revision) != current_revision {
-            bridges = wanted(&host.views().compute, host.identity.host);
+            bridges = bridges_to_watch(&host.views().compute, host.identity.host);
             for (sensor, _) in running.values() {
                 sensor
                     .is_over

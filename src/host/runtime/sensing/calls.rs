@@ -28,7 +28,7 @@ const FOLDER: &str = "calls";
 /// The most addresses with queued messages.
 const MAX_ADDRESSES: usize = 16_384;
 /// The most queued bytes for one address.
-const MAX_BYTES_OF_ONE: usize = 16 << 20;
+const MAX_BYTES_PER_ADDRESS: usize = 16 << 20;
 /// The most queued bytes for all addresses together.
 const MAX_BYTES: usize = 128 << 20;
 
@@ -90,7 +90,7 @@ impl RecordingSettings {
 
 /// The messages of one address that wait for the next step.
 #[derive(Default)]
-pub(crate) struct Waiting {
+pub(crate) struct QueuedSignals {
     signals: Vec<Signal>,
     bytes: usize,
     skipped: u64,
@@ -122,7 +122,7 @@ pub(crate) struct Step {
     pub(crate) systems: BTreeMap<RecordedSystem, RecordingSettings>,
     /// The servers that have left this host without taking their calls along.
     pub(crate) cut: BTreeSet<RecordedSystem>,
-    pub(crate) messages: Vec<(RecordedSystem, Waiting)>,
+    pub(crate) messages: Vec<(RecordedSystem, QueuedSignals)>,
     /// Phones whose registration this host may not have seen, such as at the server's former host.
     pub(crate) phones: Vec<(RecordedSystem, Vec<sensors::service::Phone>)>,
     pub(crate) audio: Vec<ServerAudio>,
@@ -131,7 +131,7 @@ pub(crate) struct Step {
 #[derive(Default)]
 pub(crate) struct CallRecords {
     /// The waiting messages by address, and their total size in bytes.
-    waiting: Mutex<(BTreeMap<IpAddr, Waiting>, usize)>,
+    waiting: Mutex<(BTreeMap<IpAddr, QueuedSignals>, usize)>,
     store: Mutex<Option<Store>>,
     recordings: Mutex<Recordings>,
 }
@@ -159,7 +159,7 @@ impl CallRecords {
             let Some(queue) = entry(waiting, signal.hop.system.ip()) else {
                 continue;
             };
-            if queue.bytes < MAX_BYTES_OF_ONE && *bytes < MAX_BYTES {
+            if queue.bytes < MAX_BYTES_PER_ADDRESS && *bytes < MAX_BYTES {
                 let size = size_of::<Signal>() + signal.text.len();
                 queue.bytes += size;
                 *bytes += size;
@@ -175,7 +175,7 @@ impl CallRecords {
         }
     }
 
-    pub(crate) fn take_waiting(&self) -> BTreeMap<IpAddr, Waiting> {
+    pub(crate) fn take_waiting(&self) -> BTreeMap<IpAddr, QueuedSignals> {
         std::mem::take(&mut *lock(&self.waiting)).0
     }
 
@@ -281,7 +281,7 @@ impl CallRecords {
     }
 }
 
-fn entry(waiting: &mut BTreeMap<IpAddr, Waiting>, address: IpAddr) -> Option<&mut Waiting> {
+fn entry(waiting: &mut BTreeMap<IpAddr, QueuedSignals>, address: IpAddr) -> Option<&mut QueuedSignals> {
     if waiting.len() < MAX_ADDRESSES {
         Some(waiting.entry(address).or_default())
     } else {
@@ -349,7 +349,7 @@ impl Recordings {
             let Some(recording) = self.systems.get_mut(&system) else {
                 continue;
             };
-            recording.ledger.accounts.know(
+            recording.ledger.accounts.adopt_phones(
                 phones
                     .into_iter()
                     .map(|phone| (phone.address, phone.account.visible())),
@@ -368,7 +368,7 @@ impl Recordings {
                 .entry(system)
                 .and_modify(|recording| recording.ledger.take(signal));
         }
-        calls::bound_together(
+        calls::enforce_host_leg_limit(
             self.systems
                 .values_mut()
                 .map(|recording| &mut recording.ledger),

@@ -22,13 +22,13 @@ const ENCRYPTED_LASTS: Duration = Duration::from_secs(3_600);
 const LASTS: Duration = Duration::from_secs(2 * 3_600);
 /// How long the HEP report of a TLS message may take to become known here, even if it comes through
 /// another host's ping.
-const REPORT_TAKES: Duration = Duration::from_secs(10);
+const REPORT_DELAY: Duration = Duration::from_secs(10);
 /// How long after its start a host waits for the first report before it warns.
-const FIRST_REPORT_TAKES: Duration = Duration::from_secs(300);
+const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// When a hint was first and last seen.
 #[derive(Clone, Copy)]
-struct Held {
+struct SeenTimes {
     first: Timestamp,
     last: Timestamp,
 }
@@ -36,7 +36,7 @@ struct Held {
 /// The recent hints of all sensors of this host.
 #[derive(Default)]
 pub(crate) struct CoverageHints {
-    held: BTreeMap<Coverage, Held>,
+    held: BTreeMap<Coverage, SeenTimes>,
     /// The addresses of servers that send HEP reports to this host, and when that was last known.
     reporting_servers: BTreeMap<IpAddr, Timestamp>,
     /// For each running sensor without a capture filter, why the kernel has refused the filter.
@@ -49,10 +49,10 @@ impl CoverageHints {
     pub(crate) fn note(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
         self.held
             .retain(|coverage_hint, seen| is_recent(*coverage_hint, *seen, now));
-        for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
+        for coverage_hint in coverage_hints.iter().take(Coverage::MAX_PER_DRAIN) {
             self.held
                 .entry(*coverage_hint)
-                .or_insert(Held {
+                .or_insert(SeenTimes {
                     first: now,
                     last: now,
                 })
@@ -138,7 +138,7 @@ impl CoverageHints {
         let delay = if reports.is_empty() {
             Duration::ZERO
         } else {
-            REPORT_TAKES
+            REPORT_DELAY
         };
         let port = |(coverage_hint, seen)| {
             if let Coverage::Encrypted(port) = coverage_hint {
@@ -147,7 +147,7 @@ impl CoverageHints {
                 None
             }
         };
-        let ports: Vec<(SocketAddr, Held)> = self.recent(now).filter_map(port).collect();
+        let ports: Vec<(SocketAddr, SeenTimes)> = self.recent(now).filter_map(port).collect();
         let reported: BTreeSet<IpAddr> = reports
             .iter()
             .flat_map(|host| &host.systems)
@@ -168,7 +168,7 @@ impl CoverageHints {
         let unseen = ports
             .iter()
             .filter(|(port, seen)| delay <= now.since(seen.first) && !is_reported(port.ip()));
-        let unseen = named(unseen.map(|(port, _)| port.to_string()).collect())?;
+        let unseen = join_names(unseen.map(|(port, _)| port.to_string()).collect())?;
         let advice = match reports.first() {
             None => "Set sensor.hep in palisade.toml, and let the system report there over HEP"
                 .to_owned(),
@@ -192,7 +192,7 @@ impl CoverageHints {
                 None
             }
         };
-        let systems = named(
+        let systems = join_names(
             self.recent(now)
                 .filter_map(system)
                 .map(|system| system.to_string())
@@ -237,7 +237,7 @@ impl CoverageHints {
         let systems: BTreeSet<SocketAddr> = unwatched
             .filter(|system| !contains_port(&policy.sip_ports, system.port()))
             .collect();
-        let names = named(systems.iter().map(SocketAddr::to_string).collect())?;
+        let names = join_names(systems.iter().map(SocketAddr::to_string).collect())?;
         let new_ports: BTreeSet<u16> = systems
             .iter()
             .take(MAX_NAMED)
@@ -254,7 +254,7 @@ impl CoverageHints {
         ))
     }
 
-    fn recent(&self, now: Timestamp) -> impl Iterator<Item = (Coverage, Held)> {
+    fn recent(&self, now: Timestamp) -> impl Iterator<Item = (Coverage, SeenTimes)> {
         let hints = self
             .held
             .iter()
@@ -271,7 +271,7 @@ pub(crate) fn silence_warning(
 ) -> Option<String> {
     let is_silent = reports
         .last_at
-        .map_or(running >= FIRST_REPORT_TAKES, |last| {
+        .map_or(running >= FIRST_REPORT_TIMEOUT, |last| {
             now.since(last) >= LASTS
         });
     is_silent.then(|| no_report(reports.listen, reports.last_at))
@@ -289,7 +289,7 @@ pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> Str
     )
 }
 
-fn is_recent(coverage_hint: Coverage, seen: Held, now: Timestamp) -> bool {
+fn is_recent(coverage_hint: Coverage, seen: SeenTimes, now: Timestamp) -> bool {
     let lifetime = match coverage_hint {
         Coverage::Encrypted(_) => ENCRYPTED_LASTS,
         Coverage::AnswersBlocked(_) => BlockChange::PROOF_LASTS,
@@ -306,7 +306,7 @@ const fn is_private(address: IpAddr) -> bool {
 }
 
 /// Joins the first few names; `None` if there are none.
-fn named(mut names: Vec<String>) -> Option<String> {
+fn join_names(mut names: Vec<String>) -> Option<String> {
     let more = names.len().saturating_sub(MAX_NAMED);
     names.truncate(MAX_NAMED);
     let list = Some(names.join(", ")).filter(|list| !list.is_empty())?;

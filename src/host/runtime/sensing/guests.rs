@@ -9,9 +9,9 @@ use std::path::Path;
 const MAX_GUESTS: usize = 4_096;
 /// The prefixes that Proxmox, libvirt, LXC, Docker and Xen give to the bridge ports of their
 /// guests.
-const GUEST_PORTS: [&str; 5] = ["tap", "veth", "vnet", "vif", "fwpr"];
+const GUEST_PORT_PREFIXES: [&str; 5] = ["tap", "veth", "vnet", "vif", "fwpr"];
 /// Bytes of an entry of `brforward` (`struct __fdb_entry` in linux/if_bridge.h).
-const ENTRY: usize = 16;
+const ENTRY_BYTES: usize = 16;
 
 /// The addresses that the bridges have learnt on the ports of guests.
 pub(crate) fn addresses() -> Vec<[u8; 6]> {
@@ -31,7 +31,7 @@ fn of_bridge(device: &Path) -> Vec<[u8; 6]> {
         .into_iter()
         .flatten()
         .flatten();
-    let is_guest = |name: &str| GUEST_PORTS.iter().any(|start| name.starts_with(start));
+    let is_guest = |name: &str| GUEST_PORT_PREFIXES.iter().any(|start| name.starts_with(start));
     let numbers = ports
         .filter(|port| port.file_name().to_str().is_some_and(is_guest))
         .filter_map(|port| {
@@ -50,7 +50,7 @@ fn of_bridge(device: &Path) -> Vec<[u8; 6]> {
 
 /// The addresses behind these ports in a bridge's table, without those of the ports themselves.
 fn learnt_on(ports: &BTreeSet<u16>, table: &[u8]) -> Vec<[u8; 6]> {
-    let learnt = |entry: &[u8; ENTRY]| {
+    let learnt = |entry: &[u8; ENTRY_BYTES]| {
         let [
             a,
             b,

@@ -14,7 +14,7 @@ use socket2::{Domain, SockRef, Socket, Type};
 const WAIT: Duration = Duration::from_millis(50);
 /// The size of the socket's receive buffer, which queues some thousand reports while the detection
 /// engine is busy.
-const BUFFER: usize = 4 << 20;
+const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
 /// Longest UDP datagram.
 const MAX_DATAGRAM: usize = 65_535;
 /// How often refused reports are logged.
@@ -54,7 +54,7 @@ pub(crate) enum Refused {
 
 /// Binds an address that the machine does not have yet. Reports are optional, so the host starts
 /// without them, and receives them as soon as the address appears.
-fn bind_ahead(address: SocketAddr) -> std::io::Result<UdpSocket> {
+fn bind_absent_address(address: SocketAddr) -> std::io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
     rustix::net::sockopt::set_ip_freebind(&socket, true)?;
     socket.bind(&address.into())?;
@@ -64,12 +64,12 @@ fn bind_ahead(address: SocketAddr) -> std::io::Result<UdpSocket> {
 /// Binds the socket for reports.
 pub(crate) fn bind(address: SocketAddr) -> std::io::Result<UdpSocket> {
     let socket = match UdpSocket::bind(address) {
-        Err(error) if error.kind() == ErrorKind::AddrNotAvailable => bind_ahead(address)?,
+        Err(error) if error.kind() == ErrorKind::AddrNotAvailable => bind_absent_address(address)?,
         bound => bound?,
     };
     socket.set_read_timeout(Some(WAIT))?;
     // The error is ignored, since the system may allow only a smaller buffer.
-    let _ = SockRef::from(&socket).set_recv_buffer_size(BUFFER);
+    let _ = SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
     Ok(socket)
 }
 

@@ -50,13 +50,13 @@ enum Due {
 
 /// The traffic that the capture filter must let through.
 #[derive(Clone, PartialEq, Eq)]
-struct Watched {
+struct CaptureFilter {
     ports: Vec<PortRange>,
     /// Whether packet marks count. On a host without servers, only other programs set them.
     has_marks: bool,
 }
 
-impl Watched {
+impl CaptureFilter {
     fn of(policy: &Policy) -> Self {
         Self {
             ports: policy.watched_ports(),
@@ -72,7 +72,7 @@ struct Sensor {
     /// Whether commands are waiting. This flag is cheap enough to read for each packet.
     has_commands: Arc<AtomicBool>,
     clocks: Clocks,
-    watched: Watched,
+    watched: CaptureFilter,
     /// Whether the packets come from a capture file, on which blocks have no effect.
     is_playback: bool,
     findings: Vec<Finding>,
@@ -96,7 +96,7 @@ impl Sensor {
         std::thread::Builder::new()
             .name("orders".to_owned())
             .spawn(move || queue_commands(from_host, &queue, &flag))?;
-        let watched = Watched::of(&settings.policy);
+        let watched = CaptureFilter::of(&settings.policy);
         let mut engine = Engine::new(settings.policy, settings.secret);
         settings.known_sources.apply(&mut engine, settings.now);
         Ok(Self {
@@ -119,7 +119,7 @@ impl Sensor {
 
     /// Passes one packet to the detection engine, and reports its findings.
     fn read(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
-        self.follow_commands();
+        self.handle_commands();
         self.analyse(packet)
     }
 
@@ -153,7 +153,7 @@ impl Sensor {
         self.report_findings()
     }
 
-    fn follow_commands(&mut self) {
+    fn handle_commands(&mut self) {
         if !self.has_commands.load(Ordering::Relaxed)
             || !self.has_commands.swap(false, Ordering::Acquire)
         {
@@ -173,7 +173,7 @@ impl Sensor {
                     self.guest_reports.hold(report, self.clocks.now().monotonic)
                 }
                 SensorCommand::Policy(policy) => {
-                    self.watched = Watched::of(&policy);
+                    self.watched = CaptureFilter::of(&policy);
                     self.engine.set_policy(*policy);
                 }
             }
@@ -189,7 +189,7 @@ impl Sensor {
     /// Does the work between packets: handles commands, and every half second reports failed
     /// authentications and counters.
     fn housekeeping(&mut self) -> io::Result<Due> {
-        self.follow_commands();
+        self.handle_commands();
         let now = self.clocks.now();
         if now.monotonic < self.next_report {
             self.report_signals(SIGNALS_AT_ONCE)?;
@@ -309,7 +309,7 @@ fn watch_device(device: &str, starting: Starting, settings: Settings) -> anyhow:
 fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
     let mut frames = 0;
     let mut is_alarmed = false;
-    let mut watched = Watched {
+    let mut watched = CaptureFilter {
         has_marks: false,
         ..sensor.watched.clone()
     };

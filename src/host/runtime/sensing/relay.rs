@@ -49,7 +49,7 @@ const POLICY_INTERVAL: Duration = Duration::from_millis(250);
 /// The maximum number of a sensor's tables that are shown. It has 39.
 const MAX_TABLES: usize = 64;
 /// The names of a device's counters for frames that it lost for lack of buffers.
-const MISSED: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
+const MISSED_FRAME_COUNTERS: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
 
 /// What a relay needs.
 #[derive(Clone)]
@@ -647,7 +647,7 @@ fn forward_guest_reports(
 fn missed(device: &str) -> u64 {
     let read =
         |name: &&str| fs::read_to_string(format!("/sys/class/net/{device}/statistics/{name}")).ok();
-    MISSED
+    MISSED_FRAME_COUNTERS
         .iter()
         .filter_map(read)
         .filter_map(|text| text.trim().parse::<u64>().ok())

@@ -30,7 +30,7 @@ use super::checkpoints::CheckpointHandle;
 use crate::runtime::handle::HostHandle;
 
 /// Pause after a failure, such as a full disk.
-const TRY_AGAIN: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How many entries are processed between two pauses. Sealing a chapter of the usual size takes a
 /// second and a tenth of a core.
 const STEP: u32 = 256;
@@ -111,15 +111,15 @@ fn process_queue<T, E>(
 
 impl ChapterWorker {
     fn run(self, orders: &Receiver<ChapterRequest>) {
-        process_queue(orders, TRY_AGAIN, |order| {
-            self.do_one(order).inspect_err(|error| {
+        process_queue(orders, RETRY_DELAY, |order| {
+            self.execute_request(order).inspect_err(|error| {
                 let error: &dyn std::error::Error = error;
                 tracing::error!(error, "a job on chapters failed; trying again");
             })
         });
     }
 
-    fn do_one(&self, order: &ChapterRequest) -> Result<(), ChapterError> {
+    fn execute_request(&self, order: &ChapterRequest) -> Result<(), ChapterError> {
         match order {
             ChapterRequest::Seal(order) => {
                 let seal = seal::seal(
@@ -183,7 +183,7 @@ impl ChapterWorker {
             self.count_awaited();
         }
         let live_parts = self.host.views().attacks.parts();
-        let repair_sources = &mut Others {
+        let repair_sources = &mut OtherHosts {
             worker: self,
             first: None,
         };
@@ -256,7 +256,7 @@ impl ChapterWorker {
     fn fetch(&self, order: &FetchOrder) -> anyhow::Result<Input> {
         let mut fetcher = Fetcher::default();
         let mut failure = anyhow!("no other host answers");
-        for mut repair_source in (Others {
+        for mut repair_source in (OtherHosts {
             worker: self,
             first: Some(order.from),
         })
@@ -275,14 +275,14 @@ impl ChapterWorker {
 }
 
 /// The other hosts that can be reached.
-struct Others<'a> {
+struct OtherHosts<'a> {
     worker: &'a ChapterWorker,
     /// The host that is asked first. Its address is unknown if it joined while this host was
     /// offline.
     first: Option<HostId>,
 }
 
-impl RepairSources for Others<'_> {
+impl RepairSources for OtherHosts<'_> {
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
         let ChapterWorker { host, tokio, .. } = self.worker;
         let mut peers = Vec::from_iter(host.peers());

@@ -41,12 +41,12 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 /// The thread rests this many times as long as it works. Reading and writing a million blocks takes
 /// seconds: without rests, checkpoints cost an eighth of the throughput of three hosts on one
 /// machine.
-const REST: u32 = 40;
+const REST_FACTOR: u32 = 40;
 /// How many times rebuilt projections are offered to the driver. Each offer is closer to the log's
 /// end, unless the log grows faster than it is folded.
-const HANDOVERS: u32 = 64;
+const MAX_HANDOVERS: u32 = 64;
 /// How long to wait for the driver, which never sleeps nearly as long.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+const DRIVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 enum Command {
     /// Rebuild all projections.
@@ -165,7 +165,7 @@ impl CheckpointWorker {
             }
             self.write(upto);
             let took = started.elapsed();
-            rest_until = Instant::now() + took * REST;
+            rest_until = Instant::now() + took * REST_FACTOR;
             next = rest_until.max(Instant::now() + CHECKPOINT_INTERVAL);
         }
     }
@@ -284,7 +284,7 @@ impl CheckpointWorker {
         self.fold(&mut rebuilt, self.applied(), report)
             .context("fold chapters and log")?;
         let mut copy = rebuilt.clone();
-        for _ in 0..HANDOVERS {
+        for _ in 0..MAX_HANDOVERS {
             self.fold(&mut rebuilt, self.applied(), report)
                 .context("fold the log's tail")?;
             let offered = self.host.inbox.offer(Input::Folded(rebuilt));
@@ -307,7 +307,7 @@ impl CheckpointWorker {
 }
 
 fn answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
-    let deadline = Instant::now() + ANSWER_WITHIN;
+    let deadline = Instant::now() + DRIVER_TIMEOUT;
     loop {
         let time_left = deadline.saturating_duration_since(Instant::now());
         match commands

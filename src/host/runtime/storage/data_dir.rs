@@ -28,7 +28,7 @@ pub const INCARNATION: &str = "incarnation";
 /// The file with the last known members, one id and address per line.
 const MEMBERS: &str = "members";
 /// The incarnation of a directory that was created by a version without random incarnations.
-const UNDRAWN_INCARNATION: Incarnation = Incarnation::new(1);
+const LEGACY_INCARNATION: Incarnation = Incarnation::new(1);
 
 /// An error with one of the small files in the data directory.
 #[derive(Debug, Error)]
@@ -74,12 +74,12 @@ impl DataDirectory {
     /// The incarnation of the host in this directory.
     pub fn incarnation(&self) -> Result<Incarnation, FileError> {
         let number = self.number(INCARNATION)?;
-        Ok(number.map_or(UNDRAWN_INCARNATION, Incarnation::new))
+        Ok(number.map_or(LEGACY_INCARNATION, Incarnation::new))
     }
 
     /// Saves a random number as the incarnation of a directory that gets a new log.
     pub fn begin_incarnation(&self, random_number: u32) -> Result<Incarnation, FileError> {
-        let incarnation = Incarnation::new(random_number.max(UNDRAWN_INCARNATION.get() + 1));
+        let incarnation = Incarnation::new(random_number.max(LEGACY_INCARNATION.get() + 1));
         StdDisk.create_dir(&self.path)?;
         self.replace(INCARNATION, &format!("{incarnation}\n"))?;
         Ok(incarnation)

@@ -18,7 +18,7 @@ use projections::host_status::DiskState;
 /// limit.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of polls between two attempts to restore a spent reserve.
-const POLLS_BEFORE_KEEPING: u32 = 60;
+const POLLS_BETWEEN_RESTORES: u32 = 60;
 
 /// The disk's state at the last check.
 #[derive(Clone, Default)]
@@ -68,7 +68,7 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
                 Err(error) => tracing::warn!(%error, "cannot read the free space of the disk"),
             }
             polls += 1;
-            if polls == POLLS_BEFORE_KEEPING {
+            if polls == POLLS_BETWEEN_RESTORES {
                 polls = 0;
                 restore_reserve(&reserve);
             }

@@ -25,7 +25,7 @@ use projections::read::ReadModels;
 const BLOCK_BYTES: usize = 64 << 10;
 /// How many blocks each projection's queue can have. That is a few megabytes, enough that the
 /// projections do not wait for each other.
-const BLOCKS: usize = 16;
+const MAX_QUEUED_BLOCKS: usize = 16;
 
 /// Decoded entries in log order, without those that have no events.
 type Block = Vec<(LogIndex, Envelope)>;
@@ -53,8 +53,8 @@ pub(crate) fn at_start<D: Disk>(
         return Ok(FoldSummary::default());
     }
     let Folded { model, views } = folded;
-    let (to_model, for_model) = sync_channel::<Arc<Block>>(BLOCKS);
-    let (to_views, for_views) = sync_channel::<Arc<Block>>(BLOCKS);
+    let (to_model, for_model) = sync_channel::<Arc<Block>>(MAX_QUEUED_BLOCKS);
+    let (to_views, for_views) = sync_channel::<Arc<Block>>(MAX_QUEUED_BLOCKS);
     thread::scope(|scope| {
         let reading = move || {
             read(history, from, upto, may_stop, |block| {

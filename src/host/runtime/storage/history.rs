@@ -40,12 +40,12 @@ use crate::runtime::handle::HostHandle;
 const MAX_CACHED_STATES: usize = 2;
 /// How long a state stays cached, even if it is in use. Data that the cluster erases must disappear
 /// from the cache too.
-const KEPT_FOR: Duration = Duration::from_secs(600);
+const CACHE_LIFETIME: Duration = Duration::from_secs(600);
 /// The maximum number of requested moments, including the one in progress.
-const WANTED: usize = 4;
+const MAX_REQUESTS: usize = 4;
 /// A request that is not repeated within this time is dropped; clients ask at least every
 /// [`LONGEST_PAUSE`].
-const WANTED_FOR: Duration = Duration::from_secs(3 * LONGEST_PAUSE.as_secs());
+const REQUEST_LIFETIME: Duration = Duration::from_secs(3 * LONGEST_PAUSE.as_secs());
 /// How long a request waits: most logs are folded within that time.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest pause that a client is told to wait.
@@ -155,7 +155,7 @@ impl HistoryCache {
         }
         if let Some((_, requested_at)) = cache.wanted.iter_mut().find(|(wanted, _)| *wanted == at) {
             *requested_at = now;
-        } else if cache.wanted.len() >= WANTED {
+        } else if cache.wanted.len() >= MAX_REQUESTS {
             return Some(Err(PastError::Busy));
         } else {
             cache.wanted.push_back((at, now));
@@ -181,7 +181,7 @@ impl HistoryCache {
                     cache.kept.push_back(CachedModels {
                         at,
                         past,
-                        until: Instant::now() + KEPT_FOR,
+                        until: Instant::now() + CACHE_LIFETIME,
                         forgotten,
                     });
                 }
@@ -200,7 +200,7 @@ impl HistoryCache {
             cache.forget(now, &self.0.host.views().forgotten());
             cache
                 .wanted
-                .retain(|(_, requested_at)| now.duration_since(*requested_at) < WANTED_FOR);
+                .retain(|(_, requested_at)| now.duration_since(*requested_at) < REQUEST_LIFETIME);
             if let Some((at, _)) = cache.wanted.front() {
                 return *at;
             }

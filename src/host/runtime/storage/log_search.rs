@@ -28,11 +28,11 @@ const PART: u64 = 16_384;
 /// it shows.
 const CHUNK: u64 = 256;
 /// The maximum number of entries that are read for one answer, which takes some tenths of a second.
-const MOST_READ: u64 = 8 * PART;
+const MAX_ENTRIES_READ: u64 = 8 * PART;
 /// The maximum number of entries that a back-test folds, which takes one or two seconds.
-const MOST_JUDGED: u64 = 500_000;
+const MAX_BACKTEST_ENTRIES: u64 = 500_000;
 /// The maximum number of concurrent searches. Each uses one core.
-const SEARCHES: usize = 2;
+const MAX_SEARCHES: usize = 2;
 
 pub(crate) struct LogSearch {
     history: Arc<History<StdDisk>>,
@@ -45,7 +45,7 @@ impl LogSearch {
     pub(crate) fn new(host: Arc<HostHandle>) -> Self {
         Self {
             history: Arc::new(host.history()),
-            searches: Arc::new(Semaphore::new(SEARCHES)),
+            searches: Arc::new(Semaphore::new(MAX_SEARCHES)),
             host,
         }
     }
@@ -68,7 +68,7 @@ impl LogSearch {
         let last = *self.host.state.applied.borrow();
         let now = self.host.clocks.now().wall;
         check_reached(since, last, now)?;
-        self.read(move |history| judge(history, tests, since, last, now))
+        self.read(move |history| run_backtests(history, tests, since, last, now))
             .await
     }
 
@@ -116,8 +116,8 @@ fn search<D: Disk + Clone>(
     let (disk, data) = history.place();
     let log = StoredLog::applied(disk, data, history, Default::default(), last)?;
     let (entries, next) = match query.order {
-        SortOrder::Ascending => oldest(&log, query, begin, end)?,
-        SortOrder::Descending => newest(&log, query, begin, end)?,
+        SortOrder::Ascending => find_oldest(&log, query, begin, end)?,
+        SortOrder::Descending => find_newest(&log, query, begin, end)?,
     };
     Ok(EntriesFound {
         entries,
@@ -141,14 +141,14 @@ fn first_since<D: Disk>(
     }
 }
 
-fn judge<D: Disk>(
+fn run_backtests<D: Disk>(
     history: &History<D>,
     mut tests: [Backtest; 2],
     since: IndexOrTime,
     last: LogIndex,
     now: Timestamp,
 ) -> anyhow::Result<Backtested> {
-    let earliest_allowed = LogIndex::new(last.get().saturating_sub(MOST_JUDGED - 1));
+    let earliest_allowed = LogIndex::new(last.get().saturating_sub(MAX_BACKTEST_ENTRIES - 1));
     let begin = first_since(history, since, last)?.max(earliest_allowed);
     let mut first = None;
     let mut until = now;
@@ -169,13 +169,13 @@ fn judge<D: Disk>(
 
 type Entries = (Vec<(LogIndex, Envelope)>, Option<LogIndex>);
 
-fn oldest<D: Disk>(
+fn find_oldest<D: Disk>(
     log: &StoredLog<'_, D>,
     query: &EntryQuery,
     begin: LogIndex,
     end: LogIndex,
 ) -> anyhow::Result<Entries> {
-    let upto = end.min(LogIndex::new(begin.get().saturating_add(MOST_READ - 1)));
+    let upto = end.min(LogIndex::new(begin.get().saturating_add(MAX_ENTRIES_READ - 1)));
     let mut found = Vec::new();
     for entry in matching(log, query, begin, upto) {
         found.push(entry?);
@@ -191,7 +191,7 @@ fn oldest<D: Disk>(
     Ok((found, Some(last_read.next()).filter(|next| *next <= end)))
 }
 
-fn newest<D: Disk>(
+fn find_newest<D: Disk>(
     log: &StoredLog<'_, D>,
     query: &EntryQuery,
     begin: LogIndex,
@@ -200,7 +200,7 @@ fn newest<D: Disk>(
     let seals = log.seals();
     let mut found = Vec::new();
     let mut upto = end;
-    let read_limit = end.get().saturating_sub(MOST_READ);
+    let read_limit = end.get().saturating_sub(MAX_ENTRIES_READ);
     while begin <= upto && read_limit < upto.get() && found.len() < query.most {
         let chapter = seals.partition_point(|seal| seal.last.index < upto);
         let first = seals

@@ -25,9 +25,9 @@ use crate::runtime::inbox::{Inbox, InboxError};
 /// After this time without commands the next file is prepared.
 const IDLE: Duration = Duration::from_millis(50);
 /// How often the free space is checked once all files are prepared.
-const RESTING: Duration = Duration::from_secs(1);
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of records in one group, which takes one write and one sync.
-const GROUP: usize = 4_096;
+const MAX_GROUP_RECORDS: usize = 4_096;
 /// How long to wait before retrying when the driver's inbox is full.
 const INBOX_PAUSE: Duration = Duration::from_millis(5);
 
@@ -78,7 +78,7 @@ fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolO
     loop {
         timeout = match orders.recv_timeout(timeout) {
             Ok(first) => {
-                let group = std::iter::once(first).chain(orders.try_iter().take(GROUP));
+                let group = std::iter::once(first).chain(orders.try_iter().take(MAX_GROUP_RECORDS));
                 if let Err(error) = worker.carry_out(group, &mut |spooled| notify(inbox, &spooled))
                 {
                     give_up(&error);
@@ -88,7 +88,7 @@ fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolO
             Err(RecvTimeoutError::Timeout) => match worker.prepare_spare() {
                 Ok(SpareProgress::Working) => IDLE,
                 // After an error, the file is made when it is needed.
-                Ok(_) | Err(_) => RESTING,
+                Ok(_) | Err(_) => SPACE_CHECK_INTERVAL,
             },
             Err(RecvTimeoutError::Disconnected) => return,
         };

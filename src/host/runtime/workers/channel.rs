@@ -75,7 +75,7 @@ impl Receiver {
     /// Waits for the next message. After an error the channel must not be used again.
     pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         let mut length = [0; 4];
-        self.socket.read_exact(&mut length).map_err(explained)?;
+        self.socket.read_exact(&mut length).map_err(explain_error)?;
         let length = usize::try_from(u32::from_le_bytes(length)).unwrap_or(usize::MAX);
         if self.max_bytes < length {
             return Err(io::Error::other(format!(
@@ -83,7 +83,7 @@ impl Receiver {
             )));
         }
         let mut bytes = vec![0; length];
-        self.socket.read_exact(&mut bytes).map_err(explained)?;
+        self.socket.read_exact(&mut bytes).map_err(explain_error)?;
         decode_state(&bytes).map_err(io::Error::other)
     }
 
@@ -98,7 +98,7 @@ impl Receiver {
     }
 }
 
-fn explained(error: io::Error) -> io::Error {
+fn explain_error(error: io::Error) -> io::Error {
     let kind = error.kind();
     if [ErrorKind::UnexpectedEof, ErrorKind::ConnectionReset].contains(&kind) {
         io::Error::new(ErrorKind::UnexpectedEof, "the process has ended")

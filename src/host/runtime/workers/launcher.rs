@@ -17,14 +17,14 @@ use crate::runtime::confinement::{self, Calls, Files, Rights};
 /// The launcher's name on the command line.
 pub(crate) const NAME: &str = "launcher";
 /// How often the launcher reaps workers that have ended.
-const COLLECT_INTERVAL: Duration = Duration::from_secs(2);
+const REAP_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts workers for these roles until the host closes the socket, and then ends them.
 pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
     let requests = worker::begin(NAME)?;
     let capabilities = roles
         .iter()
-        .fold(CapabilitySet::empty(), |all, role| all | role.starts_with());
+        .fold(CapabilitySet::empty(), |all, role| all | role.start_capabilities());
     let rights = Rights {
         capabilities,
         calls: Calls::Launcher,
@@ -34,7 +34,7 @@ pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
         confinement::confine(NAME.to_owned(), &rights).map_err(|error| format!("{error:#}"));
     let mut host = Sender::new(requests.try_clone()?);
     host.send(&hello)?;
-    requests.set_read_timeout(Some(COLLECT_INTERVAL))?;
+    requests.set_read_timeout(Some(REAP_INTERVAL))?;
     // There is at most one worker for each role.
     let mut running: BTreeMap<u16, Child> = BTreeMap::new();
     while hello.is_ok() {

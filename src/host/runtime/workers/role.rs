@@ -71,9 +71,9 @@ impl WorkerRole {
     }
 
     /// The capabilities with which the worker starts. It uses them to raise its priority and to
-    /// open its capture, and then keeps only those of [`Self::keeps`].
-    pub(super) fn starts_with(&self) -> Set {
-        self.keeps()
+    /// open its capture, and then keeps only those of [`Self::kept_capabilities`].
+    pub(super) fn start_capabilities(&self) -> Set {
+        self.kept_capabilities()
             | match self {
                 Self::Sensor(_) | Self::Bridge(_) => Set::NET_RAW | Set::SYS_NICE,
                 Self::Selftest(_) => Set::NET_RAW,
@@ -82,7 +82,7 @@ impl WorkerRole {
             }
     }
 
-    pub(super) fn keeps(&self) -> Set {
+    pub(super) fn kept_capabilities(&self) -> Set {
         match self {
             Self::Sensor(_)
             | Self::Bridge(_)

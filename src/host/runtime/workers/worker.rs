@@ -130,7 +130,7 @@ impl Starting {
             WorkerRole::Survey => (Calls::Survey, Files::All),
         };
         let rights = Rights {
-            capabilities: self.role.keeps(),
+            capabilities: self.role.kept_capabilities(),
             calls,
             files,
         };

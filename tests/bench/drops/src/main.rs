@@ -316,7 +316,7 @@ fn elements(addresses: u32, timeout: &str) -> String {
 fn nft(script: &str) -> anyhow::Result<()> {
     let mut nft = Command::new("nft")
         .args(["-f", "-"])
-        .stdin(Stdio::piped())
+        .stdin(Stdio::open_piped_input())
         .spawn()?;
     nft.stdin
         .take()

@@ -22,10 +22,10 @@ fn set(cluster: &Cluster, server: &SmtpServer, options: &str, secret: Option<&st
         fs::write(&file, secret).unwrap();
         line += &format!(" --secret-file {}", file.display());
     }
-    said(cluster, &line)
+    output_of_command(cluster, &line)
 }
 
-fn said(cluster: &Cluster, line: &str) -> String {
+fn output_of_command(cluster: &Cluster, line: &str) -> String {
     let output = cluster.palisade(0, &Vec::from_iter(line.split(' ')));
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
@@ -47,7 +47,7 @@ fn mail_signs_in_with_each_grant_and_waits_at_a_daily_limit() {
     let user = json!({ "type": "authorized_user", "client_id": "app", "client_secret": PASSWORD, "refresh_token": "1//consent" });
     let key = String::from_utf8(key).unwrap();
     let account = json!({ "type": "service_account", "client_email": "palisade@project.example", "private_key": key });
-    let test = || said(&cluster, "mail test");
+    let test = || output_of_command(&cluster, "mail test");
     let accepted = "> AUTH XOAUTH2 (hidden)\n< 235";
     for (options, secret, expected_text) in [
         (
@@ -93,7 +93,7 @@ fn mail_signs_in_with_each_grant_and_waits_at_a_daily_limit() {
     fs::write(server.file("limit"), "").unwrap();
     cluster.run(0, &format!("user add {NOC} --role viewer"));
     wait_until("the limit is met", || {
-        cluster.says(0, &["doctor"]).contains("mails wait")
+        cluster.output_text(0, &["doctor"]).contains("mails wait")
     });
     assert_has(&cluster.run(0, "mail queue"), &["550 5.4.5"]);
     fs::remove_file(server.file("limit")).unwrap();

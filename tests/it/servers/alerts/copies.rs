@@ -40,7 +40,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     let good = fs::read(&program).unwrap();
     fs::write(&program, "#!/bin/sh\n").unwrap();
     site.lab.attempt(Host1, "backup job run nightly");
-    site.tells_of(&[("check-failed", "pbx1")]);
+    site.wait_for_alerts(&[("check-failed", "pbx1")]);
     fs::write(&program, good).unwrap();
     site.run("backup job run nightly");
     site.ends(&[("check-failed", "pbx1")]);
@@ -51,7 +51,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     // The server moves to the job's target, and the only other host accepts no copy.
     site.run("host drain host2 --deadline 1s");
     let missing = [("no-copy", "pbx2"), ("job-empty", "offsite")];
-    site.tells_of(&missing);
+    site.wait_for_alerts(&missing);
     site.run("host undrain host2 --deadline 1s");
     site.ends(&missing);
 }
@@ -72,12 +72,12 @@ fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     site.fill_pool(Host2);
     write_noise(&site, "pbx1", 40);
     site.lab.attempt(Host1, "replication run offsite");
-    site.tells_of(&[("run-failed", "offsite")]);
+    site.wait_for_alerts(&[("run-failed", "offsite")]);
     site.empty_pool(Host2);
     limit_link(&site, "15mbit");
     site.run("replication run offsite");
     site.ends(&[("run-failed", "offsite")]);
-    site.tells_of(&[("slow-link", "offsite")]);
+    site.wait_for_alerts(&[("slow-link", "offsite")]);
 
     write_noise(&site, "pbx1", 200);
     limit_link(&site, "2mbit");
@@ -90,7 +90,7 @@ fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     wait_for(10, "the copy is late", || {
         site.posted(late[0], false).is_some()
     });
-    site.tells_of(&late);
+    site.wait_for_alerts(&late);
     site.shell(Host1, "tc qdisc delete dev eth0 root");
     site.ends(&late[..2]);
     write_noise(&site, "pbx1", 40);

@@ -27,7 +27,7 @@ impl AlertFixture {
     /// Waits until the outbox has delivered a new alert, which comes after any duplicate.
     fn pass_an_alert_through_the_log(&self) {
         self.run("settings mode watch");
-        self.tells_of(&[("watch-only", "")]);
+        self.wait_for_alerts(&[("watch-only", "")]);
     }
 }
 
@@ -38,7 +38,7 @@ fn a_cluster_without_a_majority_is_mailed_once_also_if_the_sender_restarts() {
     };
     site.lab.cluster.kill(Host2);
     site.lab.cluster.kill(Host3);
-    let alert = site.tells_of(&[("no-leader", "")]);
+    let alert = site.wait_for_alerts(&[("no-leader", "")]);
     assert!(
         alert["text"]
             .as_str()
@@ -55,7 +55,7 @@ fn a_cluster_without_a_majority_is_mailed_once_also_if_the_sender_restarts() {
     for place in DemoNamespace::HOSTS {
         site.lab.cluster.restart_with(place, &[]);
     }
-    site.reaches_all(("no-leader", ""), true);
+    site.wait_for_all_channels(("no-leader", ""), true);
     site.pass_an_alert_through_the_log();
     site.was_sent_once(&alert, "No Leader");
 }

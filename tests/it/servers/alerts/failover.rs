@@ -64,7 +64,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
 
     site.lab.kill(Host2);
     let dead = [("failover-held", "host2"), ("host-inactive", "host2")];
-    let alert = site.tells_of(&dead);
+    let alert = site.wait_for_alerts(&dead);
     let text = alert["text"].as_str().unwrap();
     for phrase in [
         "old) fails over to host1 automatically",
@@ -129,7 +129,7 @@ fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
     );
     assert!(site.run("cluster status").contains("host2: drained"));
     let stuck = [("drain-stuck", "host2")];
-    site.tells_of(&stuck);
+    site.wait_for_alerts(&stuck);
     site.lab.start_engine_service(Host1, false);
     site.ends(&stuck);
     site.wait_until_it_runs_on("pbx1", "host1");

@@ -24,13 +24,13 @@ fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     );
     let engines = [("engines-down", "host2")];
     site.lab.kill_engine_service(Host2);
-    site.tells_of(&engines);
+    site.wait_for_alerts(&engines);
     site.lab.start_engine_service(Host2, false);
     site.ends(&engines);
 
     let dead = [("host-inactive", "host2")];
     site.lab.kill(Host2);
-    let alert = site.tells_of(&dead);
+    let alert = site.wait_for_alerts(&dead);
     let text = alert["text"].as_str().unwrap();
     assert!(text.contains("pbx1") && text.contains("acme"), "{text}");
     assert_eq!(site.lab.server("pbx1")["service"]["state"], "unknown");
@@ -81,7 +81,7 @@ fn a_host_that_does_not_protect_is_told_of() {
     ];
     for (kind, original, broken) in changes {
         site.reconfigure(Host3, original, broken);
-        site.tells_of(&[(kind, "host3")]);
+        site.wait_for_alerts(&[(kind, "host3")]);
         site.reconfigure(Host3, broken, original);
         site.ends(&[(kind, "host3")]);
     }
@@ -97,7 +97,7 @@ fn a_host_that_does_not_protect_is_told_of() {
     );
     let take = "delete table netdev palisade; add table netdev palisade { flags owner; }";
     writeln!(owner.0.stdin.as_mut().unwrap(), "{take}").unwrap();
-    site.tells_of(&[("firewall-failing", "host3")]);
+    site.wait_for_alerts(&[("firewall-failing", "host3")]);
     drop(owner);
     site.ends(&[("firewall-failing", "host3")]);
 
@@ -107,7 +107,7 @@ fn a_host_that_does_not_protect_is_told_of() {
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
     ];
     site.lab.cluster.restart_with(Host3, &slow_clock);
-    site.tells_of(&[("clock", "host3")]);
+    site.wait_for_alerts(&[("clock", "host3")]);
     site.lab.cluster.restart_with(Host3, &[]);
     site.ends(&[("clock", "host3")]);
 }
@@ -155,7 +155,7 @@ fn a_copied_host_is_told_of() {
             .spawn()
             .unwrap(),
     );
-    site.tells_of(&[("twin", "host3")]);
+    site.wait_for_alerts(&[("twin", "host3")]);
     drop(twin);
     // Otherwise the hosts would show the alert for an hour.
     for place in [Host3, Host2, Host1] {

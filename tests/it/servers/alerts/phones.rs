@@ -102,7 +102,7 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     site.run(&format!("block {office} --confirm"));
     let troubles = [("phones-blocked", "pbx"), ("trunk-unregistered", "pbx")];
     assert!(
-        site.tells_of(&troubles)["text"]
+        site.wait_for_alerts(&troubles)["text"]
             .as_str()
             .unwrap()
             .contains("10.77.0.21 refuses it with 40")
@@ -124,7 +124,7 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
             .inside("pbx", &format!("systemctl kill --signal {name} asterisk"))
     };
     signal("STOP");
-    site.tells_of(&[("server-silent", "pbx")]);
+    site.wait_for_alerts(&[("server-silent", "pbx")]);
     signal("CONT");
     site.ends(&[("server-silent", "pbx")]);
     let log = site.run("log dump");
@@ -159,7 +159,7 @@ fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
     wait_for(DEADLINES, "its phones are known", || Some(3) <= count());
     assert!(Some(3) <= site.lab.rows("settings endpoints")[0]["service"]["phones"].as_u64());
     drop(system);
-    site.tells_of(&[("system-silent", "")]);
+    site.wait_for_alerts(&[("system-silent", "")]);
     let _system = registrar(&site);
     site.ends(&[("system-silent", "")]);
 
@@ -167,13 +167,13 @@ fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
         || site.lab.items("/endpoints")[0]["service"]["state"] == "answering" && Some(3) <= count();
     wait_for(DEADLINES, "its phones are back", serves);
     drop(phones);
-    site.tells_of(&[("phones-gone", "")]);
+    site.wait_for_alerts(&[("phones-gone", "")]);
     let phones = Phones::register_at(&site, "10.77.0.11");
     site.ends(&[("phones-gone", "")]);
 
     wait_for(DEADLINES, "its phones are back", serves);
     drop(phones);
-    let alert = site.tells_of(&[("phones-gone", "")]);
+    let alert = site.wait_for_alerts(&[("phones-gone", "")]);
     site.run(&format!("alerts dismiss {}", alert["id"].as_str().unwrap()));
     site.ends(&[("phones-gone", "")]);
     wait_for(DEADLINES, "the host forgets the office", || {

@@ -34,7 +34,7 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     let full = [("pool-nearly-full", "")];
     site.fill_pool(Host1);
     assert!(
-        site.tells_of(&full)["text"]
+        site.wait_for_alerts(&full)["text"]
             .as_str()
             .unwrap()
             .contains("pbx1")
@@ -44,12 +44,12 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
 
     site.run("server stop pbx1");
     in_service(&format!("mount -o remount,ro {mount}"));
-    site.tells_of(&[("pool-read-only", "")]);
+    site.wait_for_alerts(&[("pool-read-only", "")]);
     in_service(&format!("mount -o remount,rw {mount}"));
     site.ends(&[("pool-read-only", "")]);
 
     in_service(&format!("mount -t tmpfs none {mount}"));
-    site.tells_of(&[("pool-gone", "")]);
+    site.wait_for_alerts(&[("pool-gone", "")]);
     in_service(&format!("umount {mount}"));
     site.ends(&[("pool-gone", "")]);
 }
@@ -75,7 +75,7 @@ fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
         second.trim()
     ));
     assert!(
-        site.tells_of(&failing)["text"]
+        site.wait_for_alerts(&failing)["text"]
             .as_str()
             .unwrap()
             .contains("a disk of the pool mirror")
@@ -134,7 +134,7 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
 
     let paused = [("server-paused", "vm")];
     assert_eq!(
-        site.tells_of(&paused)["text"],
+        site.wait_for_alerts(&paused)["text"],
         "vm is paused, since its pool qcow2 is full"
     );
     assert_eq!(site.lab.server("vm")["state"], "paused");

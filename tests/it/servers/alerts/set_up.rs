@@ -87,7 +87,7 @@ fn matters_of_set_up_are_told_of() {
         ("secrets", "host2"),
         ("messages-failed", ""),
     ];
-    site.tells_of(&expected);
+    site.wait_for_alerts(&expected);
 
     fs::write(site.mail.file("back"), "").unwrap();
     site.run("mail retry");
@@ -102,7 +102,7 @@ fn matters_of_set_up_are_told_of() {
     );
 
     site.run("settings geo deny DE --confirm");
-    site.tells_of(&[("countries-on-trial", "")]);
+    site.wait_for_alerts(&[("countries-on-trial", "")]);
     site.run("settings confirm");
     site.ends(&[("countries-on-trial", "")]);
 }
@@ -137,12 +137,12 @@ fn traffic_that_is_not_protected_is_told_of() {
     );
     wait_until("the host is back", || site.lab.cluster.is_whole());
     site.lab.attempt(Host1, "selftest");
-    site.tells_of(&[("untested", "host1")]);
+    site.wait_for_alerts(&[("untested", "host1")]);
     let _system = registrar(&site);
     site.run("selftest");
     site.ends(&[("untested", "host1")]);
     site.run("settings mode watch");
-    site.tells_of(&[("watch-only", "")]);
+    site.wait_for_alerts(&[("watch-only", "")]);
     site.lab.attempt(Host1, "selftest");
     wait_until("the failed test is posted", || {
         site.webhook
@@ -169,7 +169,7 @@ fn traffic_that_is_not_protected_is_told_of() {
 
     use_other_ports(&site);
     let unseen = [("tls", "host1"), ("ports", "host1")];
-    site.tells_of(&unseen);
+    site.wait_for_alerts(&unseen);
     site.run("settings set sip_ports 5060,5160");
     site.ends(&unseen[1..]);
     // Otherwise the host remembers the connection for an hour.
@@ -180,7 +180,7 @@ fn traffic_that_is_not_protected_is_told_of() {
     wait_for(7, "no report has come", || {
         site.posted(("no-reports", "host3"), false).is_some()
     });
-    site.tells_of(&[("no-reports", "host3")]);
+    site.wait_for_alerts(&[("no-reports", "host3")]);
     site.reconfigure(Host3, reports, "[sensor]\n");
     site.ends(&[("no-reports", "host3")]);
 }

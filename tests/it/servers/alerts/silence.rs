@@ -32,7 +32,7 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
         site.lab.inside(name, FREEZE);
     }
     let silent = [("server-silent", "pbx2"), ("server-silent", "pbx1")];
-    let alert = site.tells_of(&silent[1..]);
+    let alert = site.wait_for_alerts(&silent[1..]);
     let frozen = site.lab.server("pbx1");
     assert_eq!(
         [&frozen["state"], &frozen["service"]["state"]],
@@ -74,7 +74,7 @@ fn a_restart_that_does_not_help_does_not_end_the_alert() {
     site.lab
         .inside("pbx1", &format!("rm /etc/services.d/registrar; {FREEZE}"));
     let silent = ("server-silent", "pbx1");
-    let alert = site.tells_of(&[silent]);
+    let alert = site.wait_for_alerts(&[silent]);
     site.run("server restart pbx1");
     site.wait_for_state("pbx1", "not_answering");
     assert!(site.posted(silent, true).is_none() && site.mails_about(&alert, false) == 1);
@@ -116,7 +116,7 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
         ("server-keeps-ending", "broken"),
     ];
     assert!(
-        site.tells_of(&expected)["text"]
+        site.wait_for_alerts(&expected)["text"]
             .as_str()
             .unwrap()
             .ends_with("exit code 7")

@@ -48,7 +48,7 @@ fn newest_copy(lab: &Lab) -> Value {
         .unwrap_or_default()
 }
 
-fn cause(lab: &mut Lab, fault: Fault) {
+fn inject_fault(lab: &mut Lab, fault: Fault) {
     match fault {
         Fault::Cut => {
             let rule = "add table inet cut; add chain inet cut in { type filter hook input priority -400; }; \
@@ -148,7 +148,7 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
         wait_for(2, "the transfer reaches its place", || {
             before + fault_offset <= lab.received_bytes(ELSEWHERE)
         });
-        cause(&mut lab, fault);
+        inject_fault(&mut lab, fault);
         lab.settle();
         let task = newest_copy(&lab);
         println!(

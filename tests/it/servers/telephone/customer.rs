@@ -38,7 +38,7 @@ pub(super) struct CustomerWorkload {
     /// The rows that the database has acknowledged to the writer.
     acknowledged: mpsc::Receiver<String>,
     /// The rows and call records that the database must have.
-    owed: Rows,
+    required_rows: Rows,
     call: Option<Call>,
 }
 
@@ -67,7 +67,7 @@ impl CustomerWorkload {
             phones,
             writer,
             acknowledged,
-            owed: Rows::new(),
+            required_rows: Rows::new(),
             call: None,
         };
         customer.is_served_again();
@@ -78,13 +78,13 @@ impl CustomerWorkload {
     pub(super) fn has_noticed_nothing(&mut self) {
         self.call.as_ref().unwrap().hears_its_echo();
         let rows = self.next_rows();
-        self.owed.extend(rows);
+        self.required_rows.extend(rows);
         let mut database = Database::reach();
         let records = database.call_records().len();
         wait("Asterisk writes call records", || {
             records + PROGRESS <= database.call_records().len()
         });
-        self.has_all(&mut database);
+        self.assert_has_all_rows(&mut database);
     }
 
     /// Checks that the call loses no packet, and that the database refuses no row.
@@ -106,26 +106,26 @@ impl CustomerWorkload {
             Vec::from_iter((first..last).filter(|number| !rows.contains(&number.to_string())));
         println!("{} of {} writes have failed", failed.len(), last - first);
         assert!(failed.is_empty(), "failed: {failed:?}");
-        self.owed.extend(rows);
+        self.required_rows.extend(rows);
         self.has_noticed_nothing();
     }
 
     /// Runs `copy`, which copies the server, and returns the rows that the copy must hold.
     pub(super) fn works_during(&mut self, copy: impl FnOnce()) -> ExpectedRows {
-        self.has_all(&mut Database::reach());
-        let before = self.owed.clone();
+        self.assert_has_all_rows(&mut Database::reach());
+        let before = self.required_rows.clone();
         copy();
         // The first of these rows may have been on its way while the snapshot was taken.
         self.has_noticed_nothing();
         let after = self.next_rows();
-        self.owed.extend(after.clone());
+        self.required_rows.extend(after.clone());
         ExpectedRows { before, after }
     }
 
     /// Runs `moving`, which moves the server. Rows that are acknowledged meanwhile must survive,
     /// too.
     pub(super) fn loses_no_row_in(&mut self, moving: impl FnOnce()) {
-        self.has_all(&mut Database::reach());
+        self.assert_has_all_rows(&mut Database::reach());
         moving();
         self.is_served_again();
     }
@@ -134,10 +134,10 @@ impl CustomerWorkload {
     pub(super) fn continues_from(&mut self, point: ExpectedRows) {
         // The former server has ended, but its last answer may not have been read yet.
         self.next_rows();
-        self.owed = point.before;
+        self.required_rows = point.before;
         self.is_served_again();
         assert!(
-            self.owed.is_disjoint(&point.after),
+            self.required_rows.is_disjoint(&point.after),
             "the server has rows from after its point"
         );
     }
@@ -190,8 +190,8 @@ impl CustomerWorkload {
 
     /// Checks that the tables are intact and have all required rows. Their other rows are required
     /// from now on.
-    fn has_all(&mut self, database: &mut Database) {
-        self.owed.extend(self.acknowledged.try_iter());
+    fn assert_has_all_rows(&mut self, database: &mut Database) {
+        self.required_rows.extend(self.acknowledged.try_iter());
         let checked = database.rows("CHECK TABLE cdr, ledger EXTENDED");
         assert_eq!(
             checked,
@@ -202,14 +202,14 @@ impl CustomerWorkload {
             .into_iter()
             .chain(database.call_records())
             .collect();
-        let lost: Vec<&String> = self.owed.difference(&stored).collect();
+        let lost: Vec<&String> = self.required_rows.difference(&stored).collect();
         assert!(
             lost.is_empty(),
             "{} of {} rows are lost: {lost:?}",
             lost.len(),
-            self.owed.len()
+            self.required_rows.len()
         );
-        self.owed = stored;
+        self.required_rows = stored;
     }
 }
 

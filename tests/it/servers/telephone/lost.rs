@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{CustomerWorkload, ExpectedRows};
-use super::{Lab, PBX, Store, act, bare_lab, create, wait};
+use super::{Lab, PBX, Store, run_and_check_tasks, bare_lab, create, wait};
 use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
 use crate::servers::restic::protected::RestServer;
 use crate::support::{Scratch, wait_until};
@@ -33,7 +33,7 @@ fn with_customer(test: &str, scenario: impl FnOnce(&mut Lab, &mut CustomerWorklo
 
 /// Runs a job while the customer works, and cuts all hosts off.
 fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut CustomerWorkload, line: &str) -> ExpectedRows {
-    let point = customer.works_during(|| drop(act(lab, line)));
+    let point = customer.works_during(|| drop(run_and_check_tasks(lab, line)));
     lab.lose_hosts();
     point
 }

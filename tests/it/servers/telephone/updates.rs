@@ -46,7 +46,7 @@ fn waits_for_its_call(lab: &Lab, number: u8) -> bool {
         .any(|task| task["vps"]["name"] == name(number) && task["idle"]["calls"] == 1)
 }
 
-fn ended(lab: &Lab, path: &str) -> Value {
+fn wait_for_batch(lab: &Lab, path: &str) -> Value {
     wait_for(10, "the batch ends", || {
         lab.cluster.answer(Host1, path)["state"] != "running"
     });
@@ -107,7 +107,7 @@ fn update_well(lab: &Lab) {
         }
         call.hang_up();
     }
-    let batch = ended(lab, &path);
+    let batch = wait_for_batch(lab, &path);
     assert_eq!(
         (&batch["state"], &batch["done"]),
         (&"completed".into(), &SERVERS.into()),
@@ -128,7 +128,7 @@ fn update_badly(lab: &Lab) {
         lab,
         "rm /usr/sbin/asterisk && systemctl stop asterisk && echo newer >/etc/newer",
     );
-    let batch = ended(lab, &path);
+    let batch = wait_for_batch(lab, &path);
     assert_eq!(
         [&batch["failed"], &batch["cancelled"]],
         [1, SERVERS - 1],

@@ -26,7 +26,7 @@ use crate::routes::respond;
 use crate::write::IdempotentWrite;
 
 /// The memory for a machine whose memory is unknown. FreePBX needs this much.
-const USUAL_MEMORY_BYTES: u64 = 2 << 30;
+const DEFAULT_MEMORY_BYTES: u64 = 2 << 30;
 /// The time allowed for a shutdown. A machine with a database needs longer than a template's
 /// server.
 const GRACE_SECONDS: u32 = 90;
@@ -42,7 +42,7 @@ pub(super) fn spec_of_machine(name: String) -> ServerSpec {
         customer: SYSTEM.to_owned(),
         engine: EngineKind::Lxc,
         origin: ImportResult::ORIGIN.to_owned(),
-        memory_bytes: USUAL_MEMORY_BYTES,
+        memory_bytes: DEFAULT_MEMORY_BYTES,
         may_emulate: false,
         grace_seconds: GRACE_SECONDS,
         nics: Vec::new(),
@@ -130,7 +130,7 @@ impl CommandSequence<'_> {
     }
 
     /// Gives the server the machine's address and MAC address, unless the caller has chosen others.
-    async fn give_nic(
+    async fn assign_nic(
         &self,
         wanted: NicRequest,
         import_result: &ImportResult,
@@ -216,7 +216,7 @@ pub(super) async fn settle(
     let steps = CommandSequence { app, write, server };
     if let Some(wanted) = nic {
         steps
-            .give_nic(wanted, import_result, &mut moved.notes)
+            .assign_nic(wanted, import_result, &mut moved.notes)
             .await;
     }
     if !has_memory && import_result.memory_bytes.is_some() {

@@ -25,12 +25,12 @@ use crate::routes::compute::find_server;
 use crate::routes::compute::phones::answering_hosts;
 
 /// One audit record covers all of a caller's reads of a system for this long.
-const RECORD_LASTS: Duration = Duration::from_secs(600);
+const AUDIT_RECORD_INTERVAL: Duration = Duration::from_secs(600);
 /// The maximum number of remembered reads. Further ones are recorded each time.
 const MAX_READINGS: usize = 16_384;
 
 /// The maximum number of calls requested from a host at once.
-const MAX_ASKED: usize = 201;
+const MAX_CALLS_PER_QUERY: usize = 201;
 
 /// The system that a request names. If both fields are `None`, it means all that the caller may
 /// see.
@@ -237,7 +237,7 @@ async fn gather(
     let mut page = filter.clone();
     let mut merged = CallAnswer::default();
     loop {
-        page.limit = MAX_ASKED.min(filter.limit - merged.calls.len());
+        page.limit = MAX_CALLS_PER_QUERY.min(filter.limit - merged.calls.len());
         let mut answer = ask_hosts(app, rights, systems, &CallQuestion::List(page.clone())).await;
         let is_last = answer.calls.len() < page.limit;
         merged.calls.extend(answer.calls.drain(..).take(page.limit));
@@ -513,7 +513,7 @@ async fn record(
     let now = app.clock();
     {
         let mut readings = lock(&app.audited_call_reads);
-        readings.retain(|_, at| now.duration_since(*at) < RECORD_LASTS);
+        readings.retain(|_, at| now.duration_since(*at) < AUDIT_RECORD_INTERVAL);
         systems.retain(|system| !readings.contains_key(&key(*system)));
     }
     if systems.is_empty() {

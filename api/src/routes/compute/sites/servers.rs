@@ -132,7 +132,7 @@ async fn start_for_each(
 }
 
 /// Follows the server's open task that `is_same_work` selects, or else submits the command.
-fn follow_or(
+fn follow_or_submit(
     compute: &Compute,
     id: ServerId,
     is_same_work: fn(&Task) -> bool,
@@ -215,7 +215,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
             .map(|typed| find_by_prefix("recovery point", ids(), typed))
             .transpose()?;
         let is_takeover = |task: &Task| matches!(task.work, TaskKind::Restore { .. });
-        Ok(follow_or(
+        Ok(follow_or_submit(
             compute,
             id,
             is_takeover,
@@ -377,7 +377,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         let is_stuck = compute.open_tasks().any(|task| {
             task.server() == Some(id) && task.is_replacing_volume() && compute.is_away(task.at.host)
         });
-        Ok(follow_or(
+        Ok(follow_or_submit(
             compute,
             id,
             if is_stuck {

@@ -74,7 +74,7 @@ fn serving(authority: &Authority) -> Node {
         bulk: Some(Arc::new(Source)),
         ..Services::default()
     };
-    let peers = [(host(1), nowhere()), (host(3), nowhere())];
+    let peers = [(host(1), unused_address()), (host(3), unused_address())];
     Node::start_serving(listener, host(2), peers, authority.tls(2), services)
 }
 
@@ -119,7 +119,7 @@ async fn entries_and_files_come_in_limited_parts() {
             format!("wish of {id}")
         );
     }
-    two.has_no_input();
+    two.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,7 +148,7 @@ async fn a_new_host_gets_no_data_before_its_membership_is_known() {
     // The greeting may be refused before or after the first request is sent.
     let fetched = async || client(&authority, 3, &two).await?.owner(Bytes::new()).await;
     assert!(fetched().await.is_err());
-    two.transport.sender().set_peers(at([(host(3), nowhere())]));
+    two.transport.sender().set_peers(at([(host(3), unused_address())]));
     assert!(fetched().await.is_ok());
 }
 
@@ -162,7 +162,7 @@ async fn only_members_can_fetch_and_removed_hosts_are_disconnected_at_once() {
     assert!(client.owner(Bytes::new()).await.is_ok());
     two.transport.sender().set_peers(BTreeMap::new());
     while client.owner(Bytes::new()).await.is_ok() {}
-    two.has_no_input();
+    two.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -32,7 +32,7 @@ async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     let mut one = Node::start_serving(
         listener(),
         host(1),
-        [(host(2), nowhere())],
+        [(host(2), unused_address())],
         authority.tls(1),
         one_serves,
     );

@@ -64,7 +64,7 @@ struct Fixture {
     one: Node,
 }
 
-fn town() -> Fixture {
+fn fixture() -> Fixture {
     let authority = Arc::new(Authority::new());
     let pin = authority_hash(&authority.ca_pem()).unwrap();
     let token = JoinToken::new(pin, [5; 16], [6; 32]);
@@ -80,7 +80,7 @@ fn town() -> Fixture {
         ..Services::default()
     };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let peers = [(host(2), nowhere()), (host(4), nowhere())];
+    let peers = [(host(2), unused_address()), (host(4), unused_address())];
     let one = Node::start_serving(listener, host(1), peers, authority.tls(1), services);
     Fixture {
         authority,
@@ -113,7 +113,7 @@ fn a_token_round_trips_and_damage_is_explained() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_gives_a_certificate_that_peers_accept() {
-    let Fixture { token, one, .. } = &mut town();
+    let Fixture { token, one, .. } = &mut fixture();
     let key = HostKey::generate().unwrap();
     let details = Bytes::from_static(b"host four");
     let answer = join::join(token, one.transport.address(), &key, details)
@@ -145,7 +145,7 @@ async fn a_wrong_secret_or_the_verifier_gives_no_certificate() {
         token,
         one,
         ..
-    } = town();
+    } = fixture();
     let pin = authority_hash(&authority.ca_pem()).unwrap();
     for secret in [[7; 32], token.verifier().unwrap()] {
         let forged = JoinToken::new(pin, token.id(), secret);
@@ -164,7 +164,7 @@ async fn a_joiner_sends_nothing_to_a_host_of_another_authority() {
         one,
         desk: handler,
         ..
-    } = town();
+    } = fixture();
     let other = JoinToken::new([9; 32], token.id(), [6; 32]);
     let key = HostKey::generate().unwrap();
     let error = join::join(&other, one.transport.address(), &key, Bytes::new())
@@ -204,7 +204,7 @@ async fn a_stranger_reaches_only_the_join_service() {
         one,
         desk: handler,
         ..
-    } = town();
+    } = fixture();
     let pin = crate::rt::tls::pinned_client;
     let config = Arc::new(pin(authority_pin(&token)).unwrap());
     // An unauthenticated client sends a peer's greeting, raft messages, and a request with an
@@ -221,7 +221,7 @@ async fn a_stranger_reaches_only_the_join_service() {
         assert!(is_closed(&mut stream).await);
     }
     assert!(handler.received.lock().unwrap().is_empty());
-    one.has_no_input();
+    one.assert_no_input();
 }
 
 fn authority_pin(token: &JoinToken) -> [u8; 32] {
@@ -243,18 +243,18 @@ async fn a_host_without_a_join_service_refuses_all() {
         [5; 16],
         [6; 32],
     );
-    let one = Node::start(1, [(2, nowhere())], authority.tls(1));
+    let one = Node::start(1, [(2, unused_address())], authority.tls(1));
     let key = HostKey::generate().unwrap();
     let error = join::join(&token, one.transport.address(), &key, Bytes::new())
         .await
         .unwrap_err();
     assert!(matches!(error, JoinError::Broken { .. }), "{error}");
-    one.has_no_input();
+    one.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recently_expired_certificate_can_only_be_renewed() {
-    let Fixture { authority, one, .. } = &mut town();
+    let Fixture { authority, one, .. } = &mut fixture();
     let address = one.transport.address();
     let expired_tls = authority.expired_tls(2, 10 * DAY);
     assert!(!reaches(&expired_tls, one).await);
@@ -300,7 +300,7 @@ async fn the_desk_is_told_whether_a_certificate_has_expired() {
         one,
         desk: handler,
         ..
-    } = town();
+    } = fixture();
     let key = HostKey::generate().unwrap();
     for (tls, expired) in [(authority.tls(2), 0), (authority.expired_tls(2, DAY), 1)] {
         join::renew(&tls, CLUSTER, host(2), one.transport.address(), &key)
@@ -326,7 +326,7 @@ async fn both_authorities_are_trusted_while_one_replaces_the_other() {
     let both_cas = [old.ca_pem(), new.ca_pem()].concat();
     let one = Node::start(
         1,
-        [(2, nowhere())],
+        [(2, unused_address())],
         PeerTls {
             ca_pem: both_cas.clone(),
             ..old.tls(1)

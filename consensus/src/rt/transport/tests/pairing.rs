@@ -64,7 +64,7 @@ fn site(key: &PairingKey) -> Node {
     Node::start_serving(
         listener,
         host(1),
-        [(host(2), nowhere())],
+        [(host(2), unused_address())],
         Authority::new().tls(1),
         services,
     )
@@ -103,7 +103,7 @@ async fn each_side_of_a_pairing_proves_its_key() {
         .write_all(&frame::encode(&raft(host(2), 1)).unwrap())
         .await;
     assert!(is_closed(&mut stream).await);
-    node.has_no_input();
+    node.assert_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,9 +111,9 @@ async fn neither_key_of_a_pairing_is_accepted_as_that_of_a_host() {
     let (site_key, tls_of_site) = new_key();
     for tls in [tls_of_site, new_key().1] {
         for name in [b"palisade-peer", JOIN_ALPN, RENEW_ALPN] {
-            let mut config = (*careless_client(Some(&tls))).clone();
+            let mut config = (*unverifying_client(Some(&tls))).clone();
             config.alpn_protocols = vec![name.to_vec()];
-            refused_with(Arc::new(config), hello(2), site(&site_key)).await;
+            assert_refused_with(Arc::new(config), hello(2), site(&site_key)).await;
         }
     }
 }

@@ -39,7 +39,7 @@ async fn own_address(paths: &Paths) -> SocketAddr {
 }
 
 /// A TCP proxy to `to`. While `is_up` is false, it accepts connections and forwards nothing.
-async fn cable(to: SocketAddr, is_up: watch::Receiver<bool>) -> SocketAddr {
+async fn switchable_proxy(to: SocketAddr, is_up: watch::Receiver<bool>) -> SocketAddr {
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
         .await
         .unwrap();
@@ -62,7 +62,7 @@ async fn cable(to: SocketAddr, is_up: watch::Receiver<bool>) -> SocketAddr {
 }
 
 /// Waits for the next connection of hosts 1 and 2, and sends a message each way.
-async fn talk(one: &mut Node, two: &mut Node) {
+async fn exchange_messages(one: &mut Node, two: &mut Node) {
     for node in [&mut *one, &mut *two] {
         let mut input = node.event().await.input;
         if input == PeerInput::Disconnected {
@@ -85,11 +85,11 @@ async fn talk(one: &mut Node, two: &mut Node) {
 #[tokio::test(flavor = "multi_thread")]
 async fn hosts_go_on_at_a_further_address_and_return_to_the_configured_one() {
     let authority = Authority::new();
-    let (mut one, paths_of_one) = with_further(&authority, 1, 2, nowhere());
+    let (mut one, paths_of_one) = with_further(&authority, 1, 2, unused_address());
     let (proxy_switch, is_up) = watch::channel(true);
-    let configured = cable(one.transport.address(), is_up).await;
+    let configured = switchable_proxy(one.transport.address(), is_up).await;
     let (mut two, paths) = with_further(&authority, 2, 1, configured);
-    talk(&mut one, &mut two).await;
+    exchange_messages(&mut one, &mut two).await;
     assert_eq!(paths.route(host(1), configured), configured);
     assert_eq!(
         paths_of_one.further()[&host(2)],
@@ -97,22 +97,22 @@ async fn hosts_go_on_at_a_further_address_and_return_to_the_configured_one() {
     );
 
     proxy_switch.send_replace(false);
-    talk(&mut one, &mut two).await;
+    exchange_messages(&mut one, &mut two).await;
     assert_eq!(
         paths.route(host(1), configured),
         own_address(&paths_of_one).await
     );
 
     proxy_switch.send_replace(true);
-    talk(&mut one, &mut two).await;
+    exchange_messages(&mut one, &mut two).await;
     assert_eq!(paths.route(host(1), configured), configured);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_remembered_address_serves_when_the_configured_one_never_works() {
     let authority = Authority::new();
-    let (mut one, paths_of_one) = with_further(&authority, 1, 2, nowhere());
-    let (mut two, paths) = with_further(&authority, 2, 1, nowhere());
+    let (mut one, paths_of_one) = with_further(&authority, 1, 2, unused_address());
+    let (mut two, paths) = with_further(&authority, 2, 1, unused_address());
     paths.learn(host(1), vec![own_address(&paths_of_one).await]);
     one.connected_to(host(2)).await;
     two.connected_to(host(1)).await;
@@ -121,7 +121,7 @@ async fn a_remembered_address_serves_when_the_configured_one_never_works() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_addresses_of_members_get_a_handshake_at_a_further_address() {
     let authority = Authority::new();
-    let (mut one, paths) = with_further(&authority, 1, 2, nowhere());
+    let (mut one, paths) = with_further(&authority, 1, 2, unused_address());
     let further = own_address(&paths).await;
     let of_two = address("127.0.1.2:7100");
     paths.learn(host(2), vec![of_two]);
@@ -141,7 +141,7 @@ async fn only_addresses_of_members_get_a_handshake_at_a_further_address() {
     greet(&mut stream, hello(2)).await;
     one.connected_to(host(2)).await;
     assert_eq!(
-        paths.route(host(2), nowhere()),
+        paths.route(host(2), unused_address()),
         of_two,
         "bulk connections take the same way back"
     );
@@ -173,7 +173,7 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
         .listening
         .send_replace(addresses("10.1.0.1 172.17.0.1 fd00::1"));
     assert_eq!(paths.usable(host(2), &peers), addresses("10.1.0.2 fd00::2"));
-    paths.learn(host(4), vec![nowhere(); 2 * MAX_FURTHER]);
+    paths.learn(host(4), vec![unused_address(); 2 * MAX_FURTHER]);
     assert_eq!(paths.further()[&host(4)].len(), MAX_FURTHER);
     assert_eq!(paths.usable(host(4), &peers), [], "it is no member");
 }
@@ -181,9 +181,9 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_that_has_moved_is_found_at_the_address_in_the_configuration() {
     let authority = Authority::new();
-    let (mut one, _) = with_further(&authority, 1, 2, nowhere());
-    let (mut two, paths) = with_further(&authority, 2, 1, nowhere());
+    let (mut one, _) = with_further(&authority, 1, 2, unused_address());
+    let (mut two, paths) = with_further(&authority, 2, 1, unused_address());
     paths.set_named([(host(1), one.transport.address())].into());
-    talk(&mut one, &mut two).await;
-    assert_eq!(paths.route(host(1), nowhere()), one.transport.address());
+    exchange_messages(&mut one, &mut two).await;
+    assert_eq!(paths.route(host(1), unused_address()), one.transport.address());
 }

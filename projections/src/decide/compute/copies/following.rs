@@ -141,7 +141,7 @@ impl Compute {
                 .any(|point| point.purpose == purpose())
             && self.copies(plan, server)
             && self.is_settled(server)
-            && self.is_target_there(plan, server)
+            && self.is_target_reachable(plan, server)
             && !server
                 .safety
                 .copy_schedule()

@@ -44,7 +44,7 @@ impl Rules<'_> {
         RunId::new(self.unique_bytes(&[b"run ", plan.schedule.name.as_bytes()].concat()))
     }
 
-    pub(in crate::decide::compute) fn run_for(
+    pub(in crate::decide::compute) fn run_claimed_event(
         &self,
         plan: &ScheduleState,
         servers: Vec<ServerId>,
@@ -77,7 +77,7 @@ impl Rules<'_> {
         }
         Ok(plans
             .iter()
-            .map(|plan| self.run_for(plan, vec![id]))
+            .map(|plan| self.run_claimed_event(plan, vec![id]))
             .collect())
     }
 
@@ -128,7 +128,7 @@ impl Rules<'_> {
         }
         by_schedule
             .into_values()
-            .map(|(plan, servers)| self.run_for(plan, servers))
+            .map(|(plan, servers)| self.run_claimed_event(plan, servers))
             .collect()
     }
 }

@@ -56,7 +56,7 @@ impl Compute {
     }
 
     /// Whether the host or site that gets a schedule's copies of a server answers.
-    pub(super) fn is_target_there(&self, plan: &ScheduleState, server: &Server) -> bool {
+    pub(super) fn is_target_reachable(&self, plan: &ScheduleState, server: &Server) -> bool {
         match &plan.schedule.destination {
             Destination::Host(..) => self
                 .copy_host(plan, server)
@@ -92,6 +92,6 @@ impl Compute {
         plan.replaced.contains(&server.id)
             && self.copies(plan, server)
             && is_newest_outdated()
-            && self.is_target_there(plan, server)
+            && self.is_target_reachable(plan, server)
     }
 }

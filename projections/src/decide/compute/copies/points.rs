@@ -140,7 +140,7 @@ impl Compute {
             .task_that_created(point.id)
             .is_some_and(is_running_or_just_ended);
         // An expired backup that its repository has kept returns to its old position in the list.
-        let has_returned = is_found && self.is_left_to_others(point);
+        let has_returned = is_found && self.is_pruned_elsewhere(point);
         let is_later = |recovery_point: &RecoveryPoint| {
             has_returned
                 && recovery_point.purpose == point.purpose

@@ -198,7 +198,7 @@ impl Compute {
 
     /// Whether a backup is in a repository that another machine prunes, so the cluster never
     /// removes it.
-    pub(in crate::decide::compute) fn is_left_to_others(&self, point: &RecoveryPoint) -> bool {
+    pub(in crate::decide::compute) fn is_pruned_elsewhere(&self, point: &RecoveryPoint) -> bool {
         self.repository_of(point)
             .and_then(|name| self.repository(name))
             .is_some_and(RepositoryState::keeps_all)

@@ -18,7 +18,7 @@ const RECENT_TIME: Duration = DAY.saturating_mul(2);
 /// The most backups of deleted servers that expire in one log entry.
 const MAX_EXPIRED_PER_ENTRY: usize = 256;
 /// How many of the newest backups a dataset kept by default up to version 0.3.0.
-const FORMER_COUNT: u8 = 7;
+const FORMER_DEFAULT_KEEP_LAST: u8 = 7;
 
 /// The indices of the backups to keep, given their times from newest to oldest. The newest is
 /// always kept. A day, week or month that already has a kept backup is not counted again.
@@ -123,7 +123,7 @@ impl Compute {
     /// count as losses.
     pub(in crate::decide::compute) fn dataset_awaiting_retention(&self) -> Option<&Dataset> {
         let former = Retention {
-            last: FORMER_COUNT.into(),
+            last: FORMER_DEFAULT_KEEP_LAST.into(),
             daily: 0,
             weekly: 0,
             monthly: 0,
@@ -196,11 +196,11 @@ impl Compute {
         let is_removable = |point: &&RecoveryPoint| {
             self.dataset_of(point)
                 .is_some_and(|holder| holder.name == dataset.name)
-                && !self.is_left_to_others(point)
+                && !self.is_pruned_elsewhere(point)
         };
         let backups = Vec::from_iter(self.points_of(server).iter().rev().filter(is_removable));
         let kept_indices = self.indices_kept_by(dataset, &backups, |point| self.has_passed(point));
-        all_but(backups, &kept_indices)
+        without_indices(backups, &kept_indices)
     }
 
     /// The indices of those of a server's backups (newest first) that a dataset keeps.
@@ -225,7 +225,7 @@ impl Compute {
         let may_expire = |point: &&RecoveryPoint| {
             self.dataset_of(point)
                 .is_some_and(|holder| holder.name == dataset.name)
-                && !self.is_left_to_others(point)
+                && !self.is_pruned_elsewhere(point)
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
         };
         let backups = Vec::from_iter(self.points_of(server).iter().rev().filter(may_expire));
@@ -235,7 +235,7 @@ impl Compute {
         if !kept_indices.is_empty() {
             kept_indices.extend(best_tested(&backups, |point| self.has_passed(point)));
         }
-        all_but(backups, &kept_indices)
+        without_indices(backups, &kept_indices)
     }
 }
 
@@ -252,7 +252,7 @@ fn best_tested(
     newest_with(Some(true)).or_else(|| newest_with(None))
 }
 
-fn all_but<'a>(
+fn without_indices<'a>(
     backups: Vec<&'a RecoveryPoint>,
     kept_indices: &BTreeSet<usize>,
 ) -> Vec<&'a RecoveryPoint> {
@@ -268,7 +268,7 @@ impl Rules<'_> {
     /// that no backup is removed earlier than before.
     pub(in crate::decide::compute) fn keep_older_dataset_by_time(&self) -> Option<Vec<Event>> {
         let retention = Retention {
-            last: Retention::recent_and(FORMER_COUNT),
+            last: Retention::recent_and(FORMER_DEFAULT_KEEP_LAST),
             ..Retention::BY_TIME
         };
         let dataset = Dataset {
@@ -331,7 +331,7 @@ mod tests {
             (0..6).map(|minutes| newest.before(DAY * 5 + Duration::from_secs(60) * minutes));
         let times = Vec::from_iter([newest].into_iter().chain(by_hand));
         let recent_and_count = Retention {
-            last: Retention::recent_and(FORMER_COUNT),
+            last: Retention::recent_and(FORMER_DEFAULT_KEEP_LAST),
             ..BY_TIME
         };
         assert_eq!(

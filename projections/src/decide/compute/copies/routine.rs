@@ -33,7 +33,7 @@ pub(crate) const MAX_RESULTS: usize = 512;
 const MAX_NEW_TARGETS: usize = 4;
 
 /// Whether two times lie in different periods of `minutes` minutes.
-const fn differ(first: Timestamp, second: Timestamp, minutes: u16) -> bool {
+const fn are_in_different_periods(first: Timestamp, second: Timestamp, minutes: u16) -> bool {
     let period = minutes as u64 * 60_000_000_000;
     first.nanos().div_euclid(period) != second.nanos().div_euclid(period)
 }
@@ -77,15 +77,15 @@ impl Compute {
     /// The servers that are due for a copy. A failed or skipped copy is retried after the usual
     /// interval at the latest.
     pub(super) fn servers_for_round(&self, now: Timestamp) -> Vec<(&ScheduleState, &Server)> {
-        if !differ(self.routines.round_at, now, 1) {
+        if !are_in_different_periods(self.routines.round_at, now, 1) {
             return Vec::new();
         }
         let due = self.servers().filter_map(|server| {
             let (schedule, minutes) = server.safety.copies.as_ref()?;
             let is_fresh = self
                 .newest_replica(server, schedule)
-                .is_some_and(|point| !differ(point.taken_at, now, *minutes));
-            let is_time = differ(
+                .is_some_and(|point| !are_in_different_periods(point.taken_at, now, *minutes));
+            let is_time = are_in_different_periods(
                 self.routines.round_at,
                 now,
                 Defaults::COPY_MINUTES.min(*minutes),

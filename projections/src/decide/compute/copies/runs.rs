@@ -169,7 +169,7 @@ impl Rules<'_> {
             let routines = (plan.schedule.name == DEFAULT_COPIES)
                 .then(|| self.begin_routines(&servers))
                 .flatten();
-            let claimed = self.run_for(plan, servers.iter().map(|(_, server)| server.id).collect());
+            let claimed = self.run_claimed_event(plan, servers.iter().map(|(_, server)| server.id).collect());
             return Ok([claimed].into_iter().chain(routines).collect());
         }
         if self.compute.is_still_running(plan) {
@@ -215,7 +215,7 @@ impl Rules<'_> {
             .map(|server| server.id);
         let servers = Vec::from_iter(awaiting.filter(|id| !pending.contains(id)));
         (!servers.is_empty() && plan.open_runs().count() < MAX_RUNS_BEFORE_FIRST_COPIES)
-            .then(|| vec![self.run_for(plan, servers)])
+            .then(|| vec![self.run_claimed_event(plan, servers)])
     }
 
     /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
@@ -396,7 +396,7 @@ impl Rules<'_> {
     }
 
     /// How many copies have shared a copy's link, itself included.
-    fn copies_beside(&self, task: &Task) -> u32 {
+    fn copies_sharing_link(&self, task: &Task) -> u32 {
         let overlaps = |other: &&Task| {
             other
                 .end
@@ -494,7 +494,7 @@ impl Rules<'_> {
             Destination::Site(name, _) => format!("the site {name}"),
         };
         let is_slow = rate.limiter == Limiter::Link
-            && link_mbps(&rate) * f64::from(self.copies_beside(task)) < SLOW_LINK_MBPS;
+            && link_mbps(&rate) * f64::from(self.copies_sharing_link(task)) < SLOW_LINK_MBPS;
         let should_record = match plan.is_slow {
             true => mbps(rate.bytes, rate.millis) > RECOVERED_LINK_MBPS && rate.bytes >= (8 << 20),
             false => is_slow && self.now.log.since(plan.slow_at) >= SLOW_LINK_WARNING_INTERVAL,

@@ -29,7 +29,7 @@ impl Compute {
         self.call_records
             .get(&None)
             .and_then(|set| set.size_bytes)
-            .unwrap_or(CallRetention::USUAL_BYTES)
+            .unwrap_or(CallRetention::DEFAULT_STORE_BYTES)
     }
 
     /// The retention that applies until a user chooses one. Calls are personal data, so an upgrade

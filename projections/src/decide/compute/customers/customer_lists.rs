@@ -9,7 +9,7 @@ use log_format::event::{
     GeoPolicy, GeoProtection, Privilege, Text,
 };
 
-use crate::address::{canonical, canonical_network, shown, special_within};
+use crate::address::{canonical, canonical_network, format_network, special_within};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::customer_lists::{
@@ -25,9 +25,9 @@ pub const MAX_CUSTOMER_ENTRIES: usize = 256;
 const MAX_COUNTRIES: usize = 64;
 /// The widest networks on a customer's allowlist, as prefix lengths for IPv4 and IPv6. They match a
 /// carrier's largest range. The fast path drops no address that any customer allows.
-const SHORTEST_ALLOWED: (u8, u8) = (16, 32);
+const MIN_ALLOWED_PREFIX: (u8, u8) = (16, 32);
 /// The widest networks on a customer's denylist, as prefix lengths for IPv4 and IPv6.
-const SHORTEST_DENIED: (u8, u8) = (8, 16);
+const MIN_DENIED_PREFIX: (u8, u8) = (8, 16);
 /// An unblock lasts at least this long, since a block is extended while its source goes on
 /// attacking elsewhere.
 const SHORTEST_UNBLOCK: Duration = Duration::from_secs(86_400);
@@ -126,7 +126,7 @@ impl Rules<'_> {
         let now = self.now.log;
         let network = IpNet::from(source);
         let customer = customer.to_owned();
-        let restrictions = self.model.held(source, None, now);
+        let restrictions = self.model.address_rules(source, None, now);
         if let Verdict::Denied { .. } = verdict(&restrictions) {
             let detail = format!(
                 "{source} is on the provider's denylist, which holds for all; ask your provider"
@@ -258,7 +258,7 @@ impl Rules<'_> {
         let delisted = |network: IpNet| {
             let mut entries = self.compute.lists_of(customer).entries(self.now.log);
             if !entries.any(|(listed, entry)| listed == network && entry.list == list) {
-                return Err(Refused::NotFound("list entry", shown(&network)));
+                return Err(Refused::NotFound("list entry", format_network(&network)));
             }
             Ok(CustomerDelisted {
                 customer: customer.to_owned(),
@@ -320,18 +320,18 @@ fn checked_items<T: Ord + ToString>(
 
 fn check_network(list: AddressList, network: &IpNet) -> Result<(), Refused> {
     let (v4, v6) = if list == AddressList::Allow {
-        SHORTEST_ALLOWED
+        MIN_ALLOWED_PREFIX
     } else {
-        SHORTEST_DENIED
+        MIN_DENIED_PREFIX
     };
     let shortest = if network.addr().is_ipv4() { v4 } else { v6 };
     if network.prefix_len() < shortest {
         let advice = format!("is too wide for a customer; use /{shortest} or a smaller network");
-        return Err(Refused::invalid("network", &shown(network), advice));
+        return Err(Refused::invalid("network", &format_network(network), advice));
     }
     if list == AddressList::Deny && special_within(network).is_some() {
         let advice = "has special addresses, which are never blocked";
-        return Err(Refused::invalid("network", &shown(network), advice));
+        return Err(Refused::invalid("network", &format_network(network), advice));
     }
     Ok(())
 }

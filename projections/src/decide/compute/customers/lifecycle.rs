@@ -241,7 +241,7 @@ impl Rules<'_> {
                 removed_at,
                 new_name: name,
             } => self.undelete_customer(&customer, removed_at, name),
-            CustomerCommand::TakeServer(server) => self.give_server(customer, server),
+            CustomerCommand::TakeServer(server) => self.transfer_server(customer, server),
             CustomerCommand::OfferNetwork(network) => self.offer_network_to(customer, &network),
             CustomerCommand::Equip {
                 with_copies: wants_copies,
@@ -324,7 +324,7 @@ impl Rules<'_> {
                 running_servers
                     .into_iter()
                     .filter(|server| server.is_on)
-                    .map(|server| self.power(server, false)),
+                    .map(|server| self.power_set_event(server, false)),
             )
             .chain(sessions_ended)
             .collect())
@@ -372,7 +372,7 @@ impl Rules<'_> {
             .iter()
             .filter_map(|id| self.compute.server(*id))
             .filter(may_start);
-        let started = Vec::from_iter(servers_to_start.map(|server| self.power(server, true)));
+        let started = Vec::from_iter(servers_to_start.map(|server| self.power_set_event(server, true)));
         Ok([vec![CustomerResumed { customer }.into()], started].concat())
     }
 
@@ -452,7 +452,7 @@ impl Rules<'_> {
         )
     }
 
-    fn give_server(&self, customer: String, id: ServerId) -> Decided {
+    fn transfer_server(&self, customer: String, id: ServerId) -> Decided {
         let server = self.server(id, Privilege::ServerEdit)?;
         self.require_right_to_hand_over(&customer)?;
         if server.profile.customer == customer {
@@ -500,7 +500,7 @@ impl Rules<'_> {
         .concat())
     }
 
-    fn power(&self, server: &Server, is_on: bool) -> Event {
+    fn power_set_event(&self, server: &Server, is_on: bool) -> Event {
         ServerPowerSet {
             subject: server.subject(),
             is_on,

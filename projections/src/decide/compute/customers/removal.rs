@@ -85,7 +85,7 @@ impl<'a> Rules<'a> {
             return Err(Refused::InUse(customer, "sites"));
         }
         let keep_or_purge = match (is_purged, self.compute.removal_of(&customer)) {
-            (true, kept) => kept.map(|kept| purged(kept, PurgeCause::Asked)),
+            (true, kept) => kept.map(|kept| purged_event(kept, PurgeCause::Asked)),
             // A removal that erases data has begun, so it cannot be made undoable any more.
             (false, _) if self.compute.removals.contains(&customer) => None,
             (false, _) => keep_customer(self.model, &customer, self.now.clock)?,
@@ -194,7 +194,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(super) fn purge_customer(&self, name: &str, removed_at: Timestamp) -> Decided {
-        Ok(vec![purged(
+        Ok(vec![purged_event(
             self.removed_customer(name, removed_at)?,
             PurgeCause::Asked,
         )])
@@ -255,9 +255,9 @@ impl<'a> Rules<'a> {
         self.compute
             .kept_customers()
             .find_map(|customer| match customer.stage {
-                CustomerStage::Returning => Some(self.next_step_back(customer)),
+                CustomerStage::Returning => Some(self.next_undelete_step(customer)),
                 CustomerStage::Removed if customer.until <= self.now.clock => {
-                    Some(vec![purged(customer, PurgeCause::Expired)])
+                    Some(vec![purged_event(customer, PurgeCause::Expired)])
                 }
                 CustomerStage::Purging => {
                     let deleted_servers = customer
@@ -272,7 +272,7 @@ impl<'a> Rules<'a> {
 
     /// The next step in undeleting a customer. Items that are already restored, or that another
     /// customer has taken meanwhile, are refused and so skipped. A refused server stays deleted.
-    fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
+    fn next_undelete_step(&self, customer: &KeptCustomer) -> Vec<Event> {
         let customer_name = &customer.customer;
         let removed_at = customer.removed_at;
         let network = |kept: &KeptNetwork| {
@@ -426,7 +426,7 @@ impl<'a> Rules<'a> {
     }
 }
 
-fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
+fn purged_event(customer: &KeptCustomer, cause: PurgeCause) -> Event {
     CustomerPurged {
         former: customer.name.clone(),
         removed_at: customer.removed_at,

@@ -17,7 +17,7 @@ const MAX_TASKS_WHEN_CROWDED: usize = 4;
 /// No customer gets a task while the cluster has this many. The rest is reserved for the provider.
 const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_TASKS / 8 * 7;
 /// The most concurrent restore tests that one customer may request.
-const MAX_CHECKS: usize = 2;
+const MAX_RESTORE_TESTS: usize = 2;
 
 impl Task {
     pub(in crate::decide::compute) fn is_of_customer(&self, customer: &str) -> bool {
@@ -101,10 +101,10 @@ impl Rules<'_> {
             matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer)
         };
         let tests = Vec::from_iter(self.compute.open_tasks().filter(is_own));
-        if tests.len() >= MAX_CHECKS || tests.iter().any(|task| task.server() == Some(point.server))
+        if tests.len() >= MAX_RESTORE_TESTS || tests.iter().any(|task| task.server() == Some(point.server))
         {
             let detail = RefusalText::advised(
-                format!("a server has one restore test at a time, and a customer {MAX_CHECKS}"),
+                format!("a server has one restore test at a time, and a customer {MAX_RESTORE_TESTS}"),
                 format!("test {name} when `palisade tasks` shows that they have ended"),
             );
             return Err(Refused::conflict("vps_busy", detail));

@@ -19,7 +19,7 @@ const TOLERANCE_DIVISOR: u64 = 16;
 const CLONE_ROOM_DIVISOR: u64 = 4;
 
 /// The bytes that a server counts as in the quota, given its volume's measured size.
-fn counted(spec: &ServerSpec, measured: u64) -> u64 {
+fn counted_bytes(spec: &ServerSpec, measured: u64) -> u64 {
     let configured = taken_by(spec, Resource::Disk);
     if configured.saturating_add(configured / TOLERANCE_DIVISOR) < measured {
         measured
@@ -31,7 +31,7 @@ fn counted(spec: &ServerSpec, measured: u64) -> u64 {
 impl Compute {
     /// The bytes with which a server counts for the quota of disks.
     pub(super) fn disk_of(&self, id: ServerId, spec: &ServerSpec) -> u64 {
-        counted(
+        counted_bytes(
             spec,
             self.customer_limits.volumes.get(&id).copied().unwrap_or(0),
         )
@@ -83,7 +83,7 @@ impl Compute {
         let recorded_bytes = self.disk_of(server.id, &server.profile);
         server.profile.customer != SYSTEM
             && recorded_bytes / TOLERANCE_DIVISOR
-                < recorded_bytes.abs_diff(counted(&server.profile, bytes))
+                < recorded_bytes.abs_diff(counted_bytes(&server.profile, bytes))
     }
 
     /// The request that measures what a task's current step makes, if a quota depends on it. Its
@@ -202,7 +202,7 @@ impl Rules<'_> {
         let (what, growth) = match task.creates_server() {
             true => (
                 "volume",
-                counted(&server.profile, *bytes)
+                counted_bytes(&server.profile, *bytes)
                     .saturating_sub(self.compute.disk_of(server.id, &server.profile)),
             ),
             false => ("snapshot", *bytes),

@@ -29,7 +29,7 @@ pub const COLD_START_WAIT: Duration = Duration::from_secs(180);
 /// No host starts faster than this.
 const SHORTEST_START: Duration = Duration::from_secs(1);
 /// Hosts whose last contacts are within this time of each other count as having failed together.
-const AT_ONCE: Duration = Duration::from_secs(60);
+const FAILED_TOGETHER_WITHIN: Duration = Duration::from_secs(60);
 /// The shortest and the longest age that can be set for the recovery point of a failover.
 const MAX_AGE_SECONDS: (u32, u32) = (60, 31 * 86_400);
 /// The reason that the log records for an automatic takeover.
@@ -95,7 +95,7 @@ pub(super) struct Failure<'a> {
     pub(super) booked: &'a dyn Fn(HostId) -> u64,
     /// The servers with affinity settings (apart from or together with others), computed on first
     /// use.
-    pub(super) naming: &'a OnceCell<Vec<ServerId>>,
+    pub(super) servers_with_affinity: &'a OnceCell<Vec<ServerId>>,
 }
 
 impl Server {
@@ -147,7 +147,7 @@ impl Compute {
                     since,
                     heard: last_heard,
                     booked: &booked,
-                    naming: &OnceCell::new(),
+                    servers_with_affinity: &OnceCell::new(),
                 },
                 now,
             )
@@ -156,7 +156,7 @@ impl Compute {
 
     /// Whether a takeover is cancelled if its source host returns: it is a failover, and the
     /// source's pool works.
-    pub fn gives_way(&self, task: &Task) -> bool {
+    pub fn yields_to_source(&self, task: &Task) -> bool {
         let outage = task
             .server()
             .and_then(|id| self.outage_of(self.server(id)?));
@@ -172,7 +172,7 @@ impl Compute {
         }
         let is_down =
             |server: &Server| matches!(self.outage_of(server), Some((OutageReason::Host, _)));
-        self.gives_way(task)
+        self.yields_to_source(task)
             && matches!(
                 task.step(),
                 Some(Step::CheckTarget | Step::Stop | Step::MakeVolume)
@@ -297,7 +297,7 @@ impl Compute {
     /// Whether this host is among several that fell silent together and make up more than a third
     /// of the hosts that can run servers. Hosts on which Palisade has stopped cleanly do not count.
     fn is_one_of_many_silent(&self, host: HostId, last_heard: Timestamp) -> bool {
-        let at_once = last_heard.before(AT_ONCE)..=last_heard.after(AT_ONCE);
+        let at_once = last_heard.before(FAILED_TOGETHER_WITHIN)..=last_heard.after(FAILED_TOGETHER_WITHIN);
         let others = self
             .fallen_silent()
             .iter()
@@ -425,7 +425,7 @@ impl Compute {
                 .unwrap_or(&other.place)
                 .host
         };
-        let servers_with_affinity = failure.naming.get_or_init(|| {
+        let servers_with_affinity = failure.servers_with_affinity.get_or_init(|| {
             let names_others = |server: &&Server| {
                 !(server.profile.apart_from().is_empty()
                     && server.profile.together_with().is_empty())

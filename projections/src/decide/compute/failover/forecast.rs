@@ -85,7 +85,7 @@ impl Compute {
                 since,
                 heard: Some(since),
                 booked: &booked,
-                naming: &servers_with_affinity,
+                servers_with_affinity: &servers_with_affinity,
             };
             let usable = self
                 .recoveries(server)

@@ -54,7 +54,7 @@ impl Compute {
         HostTies {
             copies: self
                 .points()
-                .filter(|point| self.goes_with(point, host))
+                .filter(|point| self.is_lost_with_host(point, host))
                 .filter(is_copy)
                 .collect(),
             abandoned: self.abandoned_on(host).collect(),
@@ -76,7 +76,7 @@ impl Compute {
         self.has(Feature::RepositoryOutlivesHost) && self.repository(dataset).is_some()
     }
 
-    fn goes_with(&self, point: &RecoveryPoint, host: HostId) -> bool {
+    fn is_lost_with_host(&self, point: &RecoveryPoint, host: HostId) -> bool {
         point.place.host == host
             && !self.is_shared(&point.place)
             && !self
@@ -116,7 +116,7 @@ impl Compute {
         for bridges in self.bridges.values_mut() {
             bridges.states.remove(&host);
         }
-        let lost_with_host = self.points().filter(|point| self.goes_with(point, host));
+        let lost_with_host = self.points().filter(|point| self.is_lost_with_host(point, host));
         for (server, id, place) in Vec::from_iter(
             lost_with_host.map(|point| (point.server, point.id, point.place.clone())),
         ) {

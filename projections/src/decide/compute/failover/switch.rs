@@ -54,7 +54,7 @@ impl<'a> Rules<'a> {
         } else {
             None
         };
-        let must_fit = if self.has_booked_room(server, to) {
+        let must_fit = if self.has_booked_memory(server, to) {
             None
         } else {
             needs.must_fit
@@ -73,7 +73,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Whether a server's memory is already booked on a host by a move that the next one replaces.
-    fn has_booked_room(&self, server: &Server, host: HostId) -> bool {
+    fn has_booked_memory(&self, server: &Server, host: HostId) -> bool {
         let mut waiting = self
             .tasks_on(server.id)
             .filter(|task| task.is_move_awaiting_idle());
@@ -108,7 +108,7 @@ impl<'a> Rules<'a> {
                 format!("use `palisade server export` and `import` for {name}"),
             ));
         }
-        let is_booked = to.host == server.place.host || self.has_booked_room(server, to.host);
+        let is_booked = to.host == server.place.host || self.has_booked_memory(server, to.host);
         let must_fit = (!is_booked).then_some(&server.profile);
         let to = self.place_on(
             to.host,
@@ -196,7 +196,7 @@ impl<'a> Rules<'a> {
         };
         let mut started = self.start(Some(server.subject()), server.place.clone(), work)?;
         if !is_point_named && let Some(planned) = self.plan_last_changes(&server.place) {
-            self.refuse_half_an_update(server)?;
+            self.refuse_during_update(server)?;
             started.retain(|event| event.kind() != Kind::TaskPlanned);
             started.push(planned);
         }
@@ -234,7 +234,7 @@ impl<'a> Rules<'a> {
 
     /// Refuses a takeover during an update: the last changes would contain part of the update,
     /// which the new host could not roll back.
-    fn refuse_half_an_update(&self, server: &Server) -> Result<(), Refused> {
+    fn refuse_during_update(&self, server: &Server) -> Result<(), Refused> {
         if !self.compute.is_in_update(server.id) {
             return Ok(());
         }
@@ -331,7 +331,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_point(&self, id: RecoveryPointId) -> Decided {
         let point = self.point(id)?;
         self.rights.require(Privilege::ReplicationEdit)?;
-        if self.compute.is_left_to_others(point) {
+        if self.compute.is_pruned_elsewhere(point) {
             let detail = "this cluster removes nothing from that repository; run `restic forget` where it is pruned";
             return Err(Refused::conflict("still_in_use", detail.to_owned()));
         }

@@ -28,7 +28,7 @@ impl<'a> Rules<'a> {
         let network = self.usable_network(server, &request, primary)?;
         self.check_choice(network, &request)?;
         let mut after = server.profile.clone();
-        self.give_address(&mut after, network, &request, 0)?;
+        self.assign_address(&mut after, network, &request, 0)?;
         if server.profile.nics.is_empty() && self.compute.has_twin(server.id, Some(server.id)) {
             after.set(ServerOption::Trunks(Trunks::Off));
         }
@@ -80,7 +80,7 @@ impl<'a> Rules<'a> {
             *address = self.choose_address(&server.profile, network, request.address)?;
         } else {
             after = spec_without_address(&after, old);
-            self.give_address(&mut after, network, &request, 0)?;
+            self.assign_address(&mut after, network, &request, 0)?;
         }
         Ok(self.address_change_events(server, after))
     }
@@ -130,8 +130,8 @@ impl<'a> Rules<'a> {
 
     fn address_change_events(&self, server: &Server, after: ServerSpec) -> Vec<Event> {
         let before = server.profile.clone();
-        let naming_events = name_endpoints(&after, after.addresses_beyond(&before));
-        let unnaming_events = self.unname_endpoints(before.addresses_beyond(&after));
+        let naming_events = name_endpoints(&after, after.addresses_not_in(&before));
+        let unnaming_events = self.unname_endpoints(before.addresses_not_in(&after));
         [
             vec![
                 ServerChanged {

@@ -29,7 +29,7 @@ fn ip_addresses(spec: &ServerSpec) -> impl Iterator<Item = AllowedAddress> {
 impl Server {
     /// Remembers the addresses that the new settings lack, until the host has applied them. Call
     /// this before the server gets these settings.
-    pub(in crate::decide::compute) fn follow_addresses(&mut self, after: &ServerSpec) {
+    pub(in crate::decide::compute) fn remember_former_addresses(&mut self, after: &ServerSpec) {
         let all_addresses = |spec: &ServerSpec| {
             Vec::from_iter(ip_addresses(spec).chain(spec.allowed_addresses().iter().copied()))
         };

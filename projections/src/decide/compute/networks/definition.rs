@@ -10,7 +10,7 @@ use log_format::event::{
 };
 
 use super::routing::check_gateway;
-use crate::address::special;
+use crate::address::special_meaning;
 use crate::decide::compute::command::{NetworkChange, NewRouting, PolicyChange};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -130,7 +130,7 @@ impl<'a> Rules<'a> {
                 format!("names a host; write {}", range.trunc()),
             ));
         }
-        if range.prefix_len() < 8 || special(range.addr()).is_some() {
+        if range.prefix_len() < 8 || special_meaning(range.addr()).is_some() {
             return Err(Refused::invalid(
                 "range",
                 &range.to_string(),

@@ -125,7 +125,7 @@ impl Compute {
             TunnelState::Unknown
         } else if directions
             .into_iter()
-            .any(|(from, to)| self.beyond_tunnels(from).any(|peer| peer == to))
+            .any(|(from, to)| self.unreachable_tunnel_peers(from).any(|peer| peer == to))
         {
             TunnelState::Down
         } else if directions

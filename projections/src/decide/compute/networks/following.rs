@@ -145,7 +145,7 @@ impl Compute {
     }
 
     /// The hosts that are active, but unreachable through their tunnel to this host.
-    pub fn beyond_tunnels(&self, host: HostId) -> impl Iterator<Item = HostId> {
+    pub fn unreachable_tunnel_peers(&self, host: HostId) -> impl Iterator<Item = HostId> {
         self.faults_of(host).filter_map(|(fault, _)| {
             let HostFault::Tunnel(peer) = *fault else {
                 return None;
@@ -155,7 +155,7 @@ impl Compute {
     }
 
     /// Whether a network is local to each host, so that no packet passes between hosts.
-    pub fn ends_at_each_host(&self, network: &ServerNetwork) -> bool {
+    pub fn is_host_local(&self, network: &ServerNetwork) -> bool {
         let routing = self.routing_of(network);
         !routing.spans && routing.on_move.is_none()
     }
@@ -194,7 +194,7 @@ impl Compute {
                 Some(MoveWarning::PartsServers)
             }
             AddressFailover::No => Some(MoveWarning::AddressStays),
-            AddressFailover::Tunnel if self.beyond_tunnels(host).next().is_some() => {
+            AddressFailover::Tunnel if self.unreachable_tunnel_peers(host).next().is_some() => {
                 Some(MoveWarning::TunnelDown)
             }
             AddressFailover::Tunnel => (self.services_of(network).has_nat && forwards.is_none())
@@ -218,7 +218,7 @@ impl Compute {
         server: &'a Server,
         network: &'a ServerNetwork,
     ) -> impl Iterator<Item = &'a Server> {
-        let is_local = self.is_own(network) == Some(true) && self.ends_at_each_host(network);
+        let is_local = self.is_own(network) == Some(true) && self.is_host_local(network);
         let servers = is_local
             .then(|| self.servers_on(network))
             .into_iter()
@@ -233,7 +233,7 @@ impl Compute {
         let networks = Vec::from_iter(self.networks_of(&server.profile));
         if networks
             .iter()
-            .any(|network| self.ends_at_each_host(network) && self.awaits_bridge(network))
+            .any(|network| self.is_host_local(network) && self.awaits_bridge(network))
         {
             return true;
         }
@@ -261,7 +261,7 @@ impl Compute {
         let stays = |other: &Server| self.recoveries(other).all(|recovery| recovery.host != to);
         let mut host_local_networks = self
             .networks_of(&server.profile)
-            .filter(|network| self.ends_at_each_host(network));
+            .filter(|network| self.is_host_local(network));
         host_local_networks.any(|network| {
             self.awaits_bridge(network) || self.neighbours(server, network).any(stays)
         })
@@ -368,7 +368,7 @@ impl Compute {
         } else if holder != server.place.host && (is_down || self.is_removed(holder)) {
             Some(Unreachable::HostDown)
         } else if self
-            .beyond_tunnels(server.place.host)
+            .unreachable_tunnel_peers(server.place.host)
             .any(|peer| peer == holder)
         {
             Some(Unreachable::TunnelDown)

@@ -118,13 +118,13 @@ impl Compute {
         if has_other_hook && let Some(range) = self.network(name).map(|network| network.range) {
             self.run_hooks_again(|address, _| range.contains(&address));
             for id in Vec::from_iter(self.servers.keys().copied()) {
-                self.follow_server(id);
+                self.update_holders_of(id);
             }
         }
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events move an address")]
-    pub(in crate::decide::compute) fn follow_holders(&mut self, event: &ComputeEvent) {
+    pub(in crate::decide::compute) fn update_holders(&mut self, event: &ComputeEvent) {
         let id = match event {
             ComputeEvent::ServerAdded(added) => added.server,
             ComputeEvent::ServerChanged(changed) => changed.server,
@@ -136,7 +136,7 @@ impl Compute {
             ComputeEvent::HostReplaced(replaced) => {
                 let moved = Vec::from_iter(self.servers_at(replaced.host).map(|server| server.id));
                 for id in moved {
-                    self.follow_server(id);
+                    self.update_holders_of(id);
                 }
                 return;
             }
@@ -146,7 +146,7 @@ impl Compute {
             }
             _ => return,
         };
-        self.follow_server(id);
+        self.update_holders_of(id);
     }
 
     pub(in crate::decide::compute) fn run_hooks_again(
@@ -165,7 +165,7 @@ impl Compute {
         }
     }
 
-    fn follow_server(&mut self, id: ServerId) {
+    fn update_holders_of(&mut self, id: ServerId) {
         let is_movable = |address: &&NicAddress| {
             let routing = self
                 .routes

@@ -100,7 +100,7 @@ pub(in crate::decide::compute) enum OldAddresses {
 impl Rules<'_> {
     /// Gives a server an address, on its NIC on that network's bridge or on a new NIC. A new NIC's
     /// number is at least `number`.
-    pub(super) fn give_address(
+    pub(super) fn assign_address(
         &self,
         spec: &mut ServerSpec,
         network: &ServerNetwork,
@@ -225,7 +225,7 @@ impl Rules<'_> {
     }
 
     /// Gives a new server its primary address, if there is a network for it.
-    pub(in crate::decide::compute) fn give_first_address(
+    pub(in crate::decide::compute) fn assign_first_address(
         &self,
         spec: &mut ServerSpec,
         request: &NicRequest,
@@ -233,7 +233,7 @@ impl Rules<'_> {
         let network = self.network_for(request, &spec.customer, None)?;
         network.map_or(Ok(()), |network| {
             self.check_choice(network, request)?;
-            self.give_address(spec, network, request, 0)
+            self.assign_address(spec, network, request, 0)
         })
     }
 
@@ -254,7 +254,7 @@ impl Rules<'_> {
             .iter()
             .flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
         let Some((primary, first)) = former.next() else {
-            return self.give_first_address(&mut spec, request).map(|()| spec);
+            return self.assign_first_address(&mut spec, request).map(|()| spec);
         };
         let reuse =
             |spec: &ServerSpec, nic: &Nic, address: &NicAddress, network: &ServerNetwork| {
@@ -306,7 +306,7 @@ impl Rules<'_> {
         self.check_choice(network, &chosen)?;
         let address = request.address.or(reused.address);
         let mac = request.mac.or(reused.mac);
-        self.give_address(
+        self.assign_address(
             &mut spec,
             network,
             &NicRequest {
@@ -327,7 +327,7 @@ impl Rules<'_> {
         {
             if let Some(network) = self.former_network(&address.network, &old.customer) {
                 let request = reuse(&spec, nic, address, network);
-                self.give_address(&mut spec, network, &request, nic.number)?;
+                self.assign_address(&mut spec, network, &request, nic.number)?;
             }
         }
         Ok(spec)

@@ -7,7 +7,7 @@ use engine_protocol::is_hook_name;
 use ipnet::IpNet;
 use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, ServerNetwork};
 
-use crate::address::special;
+use crate::address::special_meaning;
 use crate::decide::access::reach::allow;
 use crate::decide::compute::command::NewRouting;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -94,7 +94,7 @@ impl Compute {
 pub(super) fn check_gateway(network: &ServerNetwork, is_routed: bool) -> Result<(), Refused> {
     let ServerNetwork { range, gateway, .. } = *network;
     let is_unusable = gateway.is_ipv4() != range.addr().is_ipv4()
-        || (special(gateway).is_some() && !is_link_local(gateway));
+        || (special_meaning(gateway).is_some() && !is_link_local(gateway));
     let advice = if range == gateway.into() {
         RefusalText::advised(
             "is the only address of the range",
@@ -193,7 +193,7 @@ impl Rules<'_> {
         {
             let before = compute.routing_of(other);
             if spans == Some(false) {
-                self.check_parting(other)?;
+                self.check_may_stop_spanning(other)?;
             }
             let routing = NetworkRouting {
                 spans: spans.unwrap_or(before.spans),
@@ -220,7 +220,7 @@ impl Rules<'_> {
         self.refuse_exposed_tunnel(events)
     }
 
-    fn check_parting(&self, network: &ServerNetwork) -> Result<(), Refused> {
+    fn check_may_stop_spanning(&self, network: &ServerNetwork) -> Result<(), Refused> {
         if self.compute.routing_of(network).is_routed {
             return Err(Refused::invalid(
                 "span",

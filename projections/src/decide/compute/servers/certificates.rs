@@ -122,7 +122,7 @@ impl<'a> Rules<'a> {
                 .require_all_names()
                 .and_then(|()| check_acme(&set.settings))
                 .map(|()| vec![set.into()]),
-            CertificateCommand::GiveNames { customer, names } => self.give_names(customer, &names),
+            CertificateCommand::GiveNames { customer, names } => self.assign_names(customer, &names),
             CertificateCommand::Add {
                 name,
                 server: server_id,
@@ -205,7 +205,7 @@ impl<'a> Rules<'a> {
             .and_then(|()| self.require_all_customers())
     }
 
-    fn give_names(&self, customer: String, requested_names: &[String]) -> Decided {
+    fn assign_names(&self, customer: String, requested_names: &[String]) -> Decided {
         self.require_all_names()
             .and_then(|()| self.check_customer(&customer))?;
         let mut names = Vec::from_iter(requested_names.iter().map(|name| plain_dns_name(name)));

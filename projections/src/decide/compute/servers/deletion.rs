@@ -61,7 +61,7 @@ impl Compute {
     }
 
     /// The pending removal of a volume that must finish before this server can be undeleted.
-    fn awaited_for(&self, kept: &KeptServer) -> Option<&Leftover> {
+    fn removal_blocking_undelete(&self, kept: &KeptServer) -> Option<&Leftover> {
         let host = self.point_of_kept(kept).map(|point| point.place.host);
         self.leftovers
             .keys()
@@ -293,7 +293,7 @@ impl<'a> Rules<'a> {
             Some(nic) => self.spec_with_copied_nics(&old, &nic, OldAddresses::KeptIfFree)?,
             None => old,
         };
-        self.compute.set_apart(&mut profile, id, false);
+        self.compute.avoid_conflicts_with_original(&mut profile, id, false);
         let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
@@ -342,7 +342,7 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("still_in_use", detail));
         }
-        if let Some(awaited) = self.compute.awaited_for(kept) {
+        if let Some(awaited) = self.compute.removal_blocking_undelete(kept) {
             let host = self.host_name(awaited.place.host);
             let fault = format!("host {host} has yet to finish the deletion of {name}");
             let wait = "try again when it has";
@@ -412,7 +412,7 @@ impl<'a> Rules<'a> {
         let is_stuck = |place: &&PoolRef| {
             compute.is_shared(place)
                 && compute.pool_broken_since(place).is_some()
-                && compute.awaited_for(kept).is_none()
+                && compute.removal_blocking_undelete(kept).is_none()
                 && other_points.iter().all(|point| point.place != **place)
         };
         let whole_image = points_to_erase
@@ -438,7 +438,7 @@ impl<'a> Rules<'a> {
         let compute = self.compute;
         let has_expired = |kept: &&KeptServer| {
             kept.until <= self.now.clock
-                || (compute.point_of_kept(kept).is_none() && compute.awaited_for(kept).is_none())
+                || (compute.point_of_kept(kept).is_none() && compute.removal_blocking_undelete(kept).is_none())
         };
         let mut expired = compute.kept.servers.values().filter(has_expired);
         expired.find_map(|kept| self.purge(kept, PurgeCause::Expired).ok())

@@ -133,7 +133,7 @@ impl Rules<'_> {
             .dialling(id)
             .is_none_or(|known| known.at < dialling.at);
         let is_sound =
-            TrunkPrefixes::are_sound(&dialling.prefixes) && self.compute.keeps_toll_stops();
+            TrunkPrefixes::are_valid(&dialling.prefixes) && self.compute.keeps_toll_stops();
         if !is_newer || !is_sound {
             return None;
         }

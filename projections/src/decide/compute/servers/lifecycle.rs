@@ -38,7 +38,7 @@ impl<'a> Rules<'a> {
         let customer = new
             .customer
             .clone()
-            .unwrap_or_else(|| self.usual_customer().to_owned());
+            .unwrap_or_else(|| self.default_customer().to_owned());
         self.check_customer(&customer)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
         let origin = self.checked_source(&new, engine, &customer)?;
@@ -58,7 +58,7 @@ impl<'a> Rules<'a> {
             rules: OwnRules::default(),
             options: Vec::new(),
         };
-        self.give_first_address(&mut profile, &new.nic)?;
+        self.assign_first_address(&mut profile, &new.nic)?;
         profile.set(ServerOption::AddressFilter(AddressFilter::On));
         if self.compute.is_made_from_server(&new.source) {
             profile.set(ServerOption::Trunks(Trunks::Off));
@@ -115,7 +115,7 @@ impl<'a> Rules<'a> {
     }
 
     /// The customer of a new server for which the caller names none.
-    pub(in crate::decide::compute) fn usual_customer(&self) -> &'a str {
+    pub(in crate::decide::compute) fn default_customer(&self) -> &'a str {
         if self.rights.reaches(SYSTEM) {
             return SYSTEM;
         }
@@ -172,7 +172,7 @@ impl<'a> Rules<'a> {
         };
         let mut profile = self.spec_with_copied_nics(&renamed, &nic, OldAddresses::Replaced)?;
         self.compute
-            .set_apart(&mut profile, original.id, with_trunks);
+            .avoid_conflicts_with_original(&mut profile, original.id, with_trunks);
 
         self.place_on(
             original.place.host,
@@ -278,9 +278,9 @@ impl<'a> Rules<'a> {
         profile.options = self.restored_options(&saved_spec, current_spec);
         self.compute.keep_latest_ports(&mut profile, point);
         self.compute
-            .spare_unseen_original(&mut profile, point.server);
+            .disable_trunks_if_original_may_run(&mut profile, point.server);
         self.compute
-            .set_apart(&mut profile, point.server, with_trunks);
+            .avoid_conflicts_with_original(&mut profile, point.server, with_trunks);
         let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
         if profile.customer != point.profile.customer {
             self.refuse_foreign_network(&profile, "choose another with --network")?;

@@ -127,8 +127,8 @@ impl Rules<'_> {
         if !self.is_provider() {
             match present {
                 Some(present) => {
-                    spec.options.retain(|option| !is_providers(option));
-                    for option in present.options.iter().filter(|option| is_providers(option)) {
+                    spec.options.retain(|option| !is_provider_controlled(option));
+                    for option in present.options.iter().filter(|option| is_provider_controlled(option)) {
                         spec.set(option.clone());
                     }
                 }
@@ -232,7 +232,7 @@ pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOp
 }
 
 /// Whether only the provider can loosen an option.
-const fn is_providers(option: &ServerOption) -> bool {
+const fn is_provider_controlled(option: &ServerOption) -> bool {
     !matches!(
         option,
         ServerOption::Cpus(_)
@@ -368,7 +368,7 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
             (always_called.0.len() > AlwaysCalled::MAX).then_some("are more than 64")
         }
         (ServerOption::TrunkPrefixes(prefixes), _) => {
-            (!TrunkPrefixes::are_sound(&prefixes.0)).then_some(NO_PREFIXES)
+            (!TrunkPrefixes::are_valid(&prefixes.0)).then_some(NO_PREFIXES)
         }
         (ServerOption::TollStop(stop), _) => {
             (!stop.is_sound()).then_some("is no list of destinations")

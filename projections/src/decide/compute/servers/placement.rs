@@ -70,7 +70,7 @@ impl<'a> Requirements<'a> {
 
     fn suits_processor(&self, capabilities: &HostCapabilities) -> bool {
         !self.lacks_virtualization(capabilities)
-            && capabilities.virtualization.below(self.cpu_model).is_none()
+            && capabilities.virtualization.newest_model_below(self.cpu_model).is_none()
     }
 
     /// The requirements of a server that is new on a host, including memory and disk space.
@@ -174,7 +174,7 @@ impl Compute {
             .flat_map(|nic| &nic.addresses)
             .filter_map(|nic| self.network(&nic.network));
         networks
-            .filter(|network| self.ends_at_each_host(network))
+            .filter(|network| self.is_host_local(network))
             .any(|network| {
                 self.servers_on(network)
                     .map(|server| server.place.host == host)
@@ -360,7 +360,7 @@ impl Rules<'_> {
         let newest = self
             .compute
             .host(host)
-            .and_then(|known| known.capabilities.virtualization.below(model));
+            .and_then(|known| known.capabilities.virtualization.newest_model_below(model));
         newest.map_or(Ok(()), |newest| {
             let detail = RefusalText::advised(
                 format!(

@@ -83,36 +83,36 @@ impl PortsChange {
         let from = if self.from.is_empty() {
             vec![OpenTo::Everybody]
         } else {
-            tidied(self.from.clone())
+            normalized_sources(self.from.clone())
         };
         let mut after = before.clone();
         for (protocol, range) in &self.forget {
-            take_out(&mut after.rules, *protocol, *range);
+            extract_range(&mut after.rules, *protocol, *range);
         }
         for (protocol, range) in &self.close {
-            let existing_rules = take_out(&mut after.rules, *protocol, *range);
+            let existing_rules = extract_range(&mut after.rules, *protocol, *range);
             let default_sources = if after.closes_others {
                 Vec::new()
             } else {
                 vec![OpenTo::Everybody]
             };
-            for rule in with_gaps(existing_rules, *protocol, *range, &default_sources) {
+            for rule in with_gaps_filled(existing_rules, *protocol, *range, &default_sources) {
                 after.rules.push(without_sources(rule, &from)?);
             }
         }
         for (protocol, range) in &self.open {
-            let existing_rules = take_out(&mut after.rules, *protocol, *range);
-            for mut rule in with_gaps(existing_rules, *protocol, *range, &[]) {
+            let existing_rules = extract_range(&mut after.rules, *protocol, *range);
+            for mut rule in with_gaps_filled(existing_rules, *protocol, *range, &[]) {
                 // Naming sources for a port that is open to everybody restricts it to those
                 // sources.
                 rule.from.retain(|source| *source != OpenTo::Everybody);
-                rule.from = tidied([rule.from.as_slice(), from.as_slice()].concat());
+                rule.from = normalized_sources([rule.from.as_slice(), from.as_slice()].concat());
                 after.rules.push(rule);
             }
         }
         after.closes_others = self.closes_others.unwrap_or(before.closes_others);
         join_neighbours(&mut after.rules);
-        match excess(&after) {
+        match exceeded_limit(&after) {
             Some(advice) => Err(Refused::invalid(
                 "ports",
                 &format!("{} rules", after.rules.len()),
@@ -192,7 +192,7 @@ impl PortsChange {
 }
 
 /// Removes a port range from the rules, and returns the removed parts in order.
-fn take_out(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> Vec<PortRule> {
+fn extract_range(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> Vec<PortRule> {
     let touched = Vec::from_iter(rules.extract_if(.., |rule| {
         rule.protocol == protocol && rule.ports.overlaps(range)
     }));
@@ -216,7 +216,7 @@ fn take_out(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> 
 }
 
 /// Fills a range: the ports that none of `existing_rules` has get rules with these sources.
-fn with_gaps(
+fn with_gaps_filled(
     existing_rules: Vec<PortRule>,
     protocol: Protocol,
     range: PortRange,
@@ -271,7 +271,7 @@ fn without_sources(mut rule: PortRule, removed: &[OpenTo]) -> Result<PortRule, R
     Ok(rule)
 }
 
-fn tidied(mut sources: Vec<OpenTo>) -> Vec<OpenTo> {
+fn normalized_sources(mut sources: Vec<OpenTo>) -> Vec<OpenTo> {
     if sources.contains(&OpenTo::Everybody) {
         return vec![OpenTo::Everybody];
     }
@@ -310,7 +310,7 @@ fn source_error(source: OpenTo) -> Option<&'static str> {
     }
 }
 
-fn excess(ports: &InboundPorts) -> Option<&'static str> {
+fn exceeded_limit(ports: &InboundPorts) -> Option<&'static str> {
     let sources: usize = ports.rules.iter().map(|rule| rule.from.len()).sum();
     if ports.rules.len() > InboundPorts::MAX_RULES {
         Some(TOO_MANY_RULES)
@@ -323,7 +323,7 @@ fn excess(ports: &InboundPorts) -> Option<&'static str> {
 pub(super) fn ports_error(ports: &InboundPorts) -> Option<&'static str> {
     let is_sound = |rule: &PortRule| {
         is_range(rule.ports)
-            && rule.from == tidied(rule.from.clone())
+            && rule.from == normalized_sources(rule.from.clone())
             && rule
                 .from
                 .iter()
@@ -332,7 +332,7 @@ pub(super) fn ports_error(ports: &InboundPorts) -> Option<&'static str> {
     let is_in_order = |one: &PortRule, next: &PortRule| {
         (one.protocol, one.ports.last) < (next.protocol, next.ports.first)
     };
-    excess(ports).or_else(|| {
+    exceeded_limit(ports).or_else(|| {
         let is_valid = ports.rules.iter().all(is_sound) && ports.rules.is_sorted_by(is_in_order);
         (!is_valid).then_some(
             "cannot be used; rules and their sources are sorted, and no two rules share a port",

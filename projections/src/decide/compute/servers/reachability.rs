@@ -24,7 +24,7 @@ pub(in crate::decide::compute) enum Origin<'a> {
 }
 
 /// What `original` has and `granted` lacks.
-fn beyond(original: &Reachability, granted: &Reachability) -> Reachability {
+fn difference(original: &Reachability, granted: &Reachability) -> Reachability {
     let mut lost = original.clone();
     lost.retain_forwards(|_, forward| {
         granted
@@ -43,7 +43,7 @@ impl Compute {
         source_spec: &ServerSpec,
         policy: &SourcePolicy,
     ) -> Reachability {
-        beyond(
+        difference(
             source_spec.reachability(),
             &self.granted_to_source(source_spec, policy),
         )
@@ -151,7 +151,7 @@ impl<'a> Rules<'a> {
         forwards
             .into_iter()
             .chain(names)
-            .chain(lost_event(subject, beyond(&original, &granted)))
+            .chain(lost_event(subject, difference(&original, &granted)))
             .collect()
     }
 

@@ -63,10 +63,10 @@ impl Loads {
     /// Computes the current loads. The servers of a host-local network are treated as if they were
     /// set to stay together.
     pub(in crate::decide::compute) fn of(compute: &Compute) -> Self {
-        let mut loads = Self::as_asked(compute);
+        let mut loads = Self::with_explicit_affinity(compute);
         for network in compute
             .networks()
-            .filter(|network| compute.ends_at_each_host(network))
+            .filter(|network| compute.is_host_local(network))
         {
             let mut servers = compute.servers_on(network).map(|server| server.id);
             let Some(first) = servers.next() else {
@@ -79,7 +79,7 @@ impl Loads {
         loads
     }
 
-    fn as_asked(compute: &Compute) -> Self {
+    fn with_explicit_affinity(compute: &Compute) -> Self {
         let mut loads = Self::default();
         for task in compute.open_tasks() {
             let Some((id, to)) = task.server().zip(task.work.target()) else {
@@ -111,12 +111,12 @@ impl Loads {
                     .entry((server.place.host, target))
                     .or_default() += server.profile.memory_bytes;
             }
-            loads.relate(server.id, &server.profile);
+            loads.add_affinities(server.id, &server.profile);
         }
         loads
     }
 
-    fn relate(&mut self, id: ServerId, spec: &ServerSpec) {
+    fn add_affinities(&mut self, id: ServerId, spec: &ServerSpec) {
         self.apart.extend(
             spec.apart_from()
                 .iter()
@@ -211,7 +211,7 @@ impl Compute {
 
     /// The servers whose affinity settings are violated.
     pub fn misplaced(&self) -> Vec<&Server> {
-        let loads = Loads::as_asked(self);
+        let loads = Loads::with_explicit_affinity(self);
         self.servers()
             .filter(|server| loads.affinity_violations(server.id, server.place.host) != (0, 0))
             .collect()
@@ -230,7 +230,7 @@ impl Compute {
                 && self.taken_over_by(server.id).is_none()
                 && !self
                     .networks_of(&server.profile)
-                    .any(|network| self.ends_at_each_host(network))
+                    .any(|network| self.is_host_local(network))
         };
         let places = |server: &Server| {
             let needs = self.in_like_pool(server, Requirements::of(&server.profile));
@@ -319,7 +319,7 @@ impl Rules<'_> {
     pub(super) fn place_for_spread(&self, needs: Requirements<'_>) -> Option<PoolRef> {
         let mut loads = Loads::of(self.compute);
         let id = self.new_id();
-        needs.must_fit.inspect(|spec| loads.relate(id, spec));
+        needs.must_fit.inspect(|spec| loads.add_affinities(id, spec));
         let memory = needs.must_fit.map_or(0, |spec| spec.memory_bytes);
         self.compute
             .engine_hosts()

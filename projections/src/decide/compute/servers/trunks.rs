@@ -93,7 +93,7 @@ impl Compute {
 
     /// Switches the trunks off in a copy of the server `original`, if that may run where this
     /// cluster cannot see it. An isolated copy is no exception, since it may get an address later.
-    pub(in crate::decide::compute) fn spare_unseen_original(
+    pub(in crate::decide::compute) fn disable_trunks_if_original_may_run(
         &self,
         spec: &mut ServerSpec,
         original: ServerId,
@@ -105,7 +105,7 @@ impl Compute {
 
     /// Changes the settings of a copy of the server `original` so that it shares no address and no
     /// trunk with another server. `with_trunks` keeps the trunks on at the user's request.
-    pub(in crate::decide::compute) fn set_apart(
+    pub(in crate::decide::compute) fn avoid_conflicts_with_original(
         &self,
         spec: &mut ServerSpec,
         original: ServerId,

@@ -148,7 +148,7 @@ impl Rules<'_> {
             .chain(manifest_customer);
         candidates
             .find(|name| self.check_customer(name).is_ok())
-            .unwrap_or_else(|| self.usual_customer())
+            .unwrap_or_else(|| self.default_customer())
     }
 
     /// A manifest's settings, reduced to what the new server may have.
@@ -270,10 +270,10 @@ impl Rules<'_> {
         self.refuse_second_unsized_import(&spec)?;
         // A migrated machine has no manifest, and is switched off before its server starts.
         if let Some(original) = original {
-            self.compute.spare_unseen_original(&mut spec, original);
+            self.compute.disable_trunks_if_original_may_run(&mut spec, original);
         }
         self.compute
-            .set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
+            .avoid_conflicts_with_original(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
         let needs = Requirements {
             pool: pool.as_deref(),
             ..Requirements::with_capacity(&spec)
@@ -355,7 +355,7 @@ impl Rules<'_> {
         let is_on = new.is_on;
         let manifest_spec = new.spec.clone();
         let mut profile = self.spec_of(new, Some(id))?;
-        self.compute.set_apart(&mut profile, id, false);
+        self.compute.avoid_conflicts_with_original(&mut profile, id, false);
         self.place_on(
             place.host,
             Requirements {

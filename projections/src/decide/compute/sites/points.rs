@@ -44,7 +44,7 @@ impl SourceServer {
 }
 
 /// Until when the site holds each of a server's points, given their arrival times, oldest first.
-fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
+fn hold_deadlines(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
     let rules = [
         (HOUR, DAY * u32::from(keep_days > 0)),
         (DAY, DAY * u32::from(keep_days)),
@@ -86,7 +86,7 @@ impl Compute {
         let bypassed_hold = DAY * u32::from(policy.keep_days.max(BYPASSED_DAYS));
         let held = self
             .points_from_site(server)
-            .zip(holds(&arrivals, policy.keep_days));
+            .zip(hold_deadlines(&arrivals, policy.keep_days));
         held.map(|(point, until)| {
             (
                 point,
@@ -464,7 +464,7 @@ mod tests {
         let arrivals =
             [0, 1, 50, 51, 110].map(|minutes| start.after(Duration::from_secs(minutes * 60)));
         let hours = |days| {
-            let held = holds(&arrivals, days).into_iter().zip(arrivals);
+            let held = hold_deadlines(&arrivals, days).into_iter().zip(arrivals);
             Vec::from_iter(held.map(|(until, at)| until.since(at).as_secs() / 3_600))
         };
         assert_eq!(hours(7), [168, 0, 24, 0, 168]);

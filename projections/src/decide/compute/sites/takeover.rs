@@ -32,7 +32,7 @@ pub fn site_feed_name(site: &str) -> Text {
 }
 
 /// The address with the same host part in another range; `None` if the families differ.
-fn in_range(address: IpAddr, range: IpNet) -> Option<IpAddr> {
+fn translated_into(address: IpAddr, range: IpNet) -> Option<IpAddr> {
     match (address, range) {
         (IpAddr::V4(old), IpNet::V4(range)) => Some(
             Ipv4Addr::from_bits(range.network().to_bits() | (old & range.hostmask()).to_bits())
@@ -167,7 +167,7 @@ impl Compute {
                     .flat_map(|nic| &nic.addresses)
                     .filter_map(move |nic| {
                         let (_, range) = self.mapped_range(&nic.network, policy?)?;
-                        Some((id, in_range(nic.address, range)?))
+                        Some((id, translated_into(nic.address, range)?))
                     })
             })
     }
@@ -225,7 +225,7 @@ impl<'a> Rules<'a> {
         let source_spec = self.compute.spec_at_source(start_point);
         let mut profile = self.spec_at_site(site, policy, id, &source_spec)?;
         if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
-            self.compute.set_apart(&mut profile, id, false);
+            self.compute.avoid_conflicts_with_original(&mut profile, id, false);
         }
         let place = self.place_on(
             start_point.place.host,
@@ -294,7 +294,7 @@ impl<'a> Rules<'a> {
         for address in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&address.network, policy) {
                 address.network = name.clone();
-                address.address = in_range(address.address, range).unwrap_or(address.address);
+                address.address = translated_into(address.address, range).unwrap_or(address.address);
             }
         }
         if self.check_name_is_free(&old.name).is_err() {

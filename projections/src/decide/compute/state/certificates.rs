@@ -20,7 +20,7 @@ use crate::decide::SYSTEM;
 
 /// The first and the longest delay after a failed order. The delay doubles with each failure. Let's
 /// Encrypt allows five failed validations of a name in an hour.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
 /// For how long an order counts against the customer who has caused it.
 const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
@@ -136,10 +136,10 @@ impl<'a> Certificate<'a> {
                 && self.names.iter().all(|name| issued.names.contains(name))
         };
         let pause = failures.checked_sub(1).map(|doublings| {
-            PAUSES
+            RETRY_DELAYS
                 .0
                 .saturating_mul(2_u32.saturating_pow(doublings))
-                .min(PAUSES.1)
+                .min(RETRY_DELAYS.1)
         });
         let retry = failed.as_ref().and_then(|failed| {
             pause

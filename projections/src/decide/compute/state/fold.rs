@@ -38,7 +38,7 @@ impl Compute {
             self.evolve_compute_event(event, command, at);
             self.follow_faults(event, at);
             self.follow_change(event);
-            self.follow_holders(event);
+            self.update_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
             self.is_new
                 .get_or_insert(self.level >= FIRST_LEVEL_OF_NEW_LOGS);
@@ -648,7 +648,7 @@ impl Compute {
             return;
         };
         let primary_mac = |spec: &ServerSpec| spec.nics.first().map(|nic| nic.mac);
-        server.follow_addresses(after);
+        server.remember_former_addresses(after);
         let granted = ServerOption::Reachability(server.profile.reachability().clone());
         server.profile = after.clone();
         server.profile.set(granted);
@@ -660,7 +660,7 @@ impl Compute {
             self.change_desired_state(*id, |_| {});
         }
         self.retired.retain(|address| !after.has_address(*address));
-        self.retire_addresses(before.addresses_beyond(after));
+        self.retire_addresses(before.addresses_not_in(after));
     }
 
     /// Whether a running server has to be reconfigured for a change.

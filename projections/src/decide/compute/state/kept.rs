@@ -489,12 +489,12 @@ impl Compute {
         if let Some(customer) = self.kept.customers.iter_mut().find(is_being_removed) {
             customer.stage = CustomerStage::Removed;
             customer.owned = owned.clone();
-            self.give_data(&owned, SYSTEM);
+            self.transfer_data(&owned, SYSTEM);
         }
         self.drop_removal(customer);
     }
 
-    fn give_data(&mut self, servers: &BTreeSet<ServerId>, customer: &str) {
+    fn transfer_data(&mut self, servers: &BTreeSet<ServerId>, customer: &str) {
         let is_affected = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
         let copies = self
             .points
@@ -548,7 +548,7 @@ impl Compute {
         if let Some(grants) = grants {
             self.grant_again(name, grants);
         }
-        self.give_data(&owned, name);
+        self.transfer_data(&owned, name);
         self.quotas
             .extend(quotas.map(|quota| (name.clone(), quota)));
         self.customer_limits

@@ -52,7 +52,7 @@ pub(in crate::decide::compute) struct Routines {
     pub(in crate::decide::compute) spent: BTreeSet<Leftover>,
 }
 
-fn derived(id: RunId, salt: &[u8]) -> [u8; 16] {
+fn derive_id(id: RunId, salt: &[u8]) -> [u8; 16] {
     Sha256::new()
         .chain_update(id.get())
         .chain_update(salt)
@@ -108,7 +108,7 @@ impl Compute {
             }
         }
         for (schedule, servers) in by_schedule {
-            let run = RunId::new(derived(round.round, schedule.as_bytes()));
+            let run = RunId::new(derive_id(round.round, schedule.as_bytes()));
             let claimed = RunClaimed {
                 run,
                 schedule,
@@ -133,7 +133,7 @@ impl Compute {
             let routine = Routine {
                 schedule: schedule.clone(),
                 run,
-                point: RecoveryPointId::new(derived(run, &id.get())),
+                point: RecoveryPointId::new(derive_id(run, &id.get())),
                 base: base.id,
                 from: server.place.clone(),
                 to: base.place.clone(),

@@ -33,7 +33,7 @@ const MAX_MOVING_ITEMS: usize = 4;
 const MAX_ITEMS_PER_ENTRY: usize = 16;
 /// A batch adds no run to a schedule with this many open runs. The rest are reserved for scheduled
 /// runs.
-const MAX_RUNS_BESIDE: usize = 8;
+const MAX_OPEN_RUNS_FOR_BATCH: usize = 8;
 /// The most characters that the log keeps of a refusal.
 const MAX_REFUSAL_CHARACTERS: usize = 500;
 
@@ -332,7 +332,7 @@ impl Rules<'_> {
         } else {
             MAX_POWER_ITEMS
         };
-        (batch.running().count() < batch.most_items()
+        (batch.running().count() < batch.max_running_items()
             && batch.running().filter(is_busy).count() < max_busy)
             .then_some(())?;
         let decision = match (work.action, work.idle_seconds) {
@@ -416,7 +416,7 @@ impl Rules<'_> {
                 Ok(plans)
                     if plans
                         .iter()
-                        .any(|plan| plan.open_runs().count() >= MAX_RUNS_BESIDE) =>
+                        .any(|plan| plan.open_runs().count() >= MAX_OPEN_RUNS_FOR_BATCH) =>
                 {
                     break;
                 }
@@ -445,7 +445,7 @@ impl Rules<'_> {
         (
             by_schedule
                 .into_values()
-                .map(|(plan, servers)| self.run_for(plan, servers))
+                .map(|(plan, servers)| self.run_claimed_event(plan, servers))
                 .collect(),
             items,
         )

@@ -443,7 +443,7 @@ impl Rules<'_> {
     ) -> Vec<Leftover> {
         if backups
             .first()
-            .is_some_and(|backup| self.compute.is_left_to_others(backup))
+            .is_some_and(|backup| self.compute.is_pruned_elsewhere(backup))
         {
             return Vec::new();
         }

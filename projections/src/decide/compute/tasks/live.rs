@@ -217,7 +217,7 @@ impl Rules<'_> {
             | (Step::CheckArrival, Ok(output @ Output::Done)) => {
                 Some(self.step_done_events(task, step, output))
             }
-            (Step::Migrate, Err(problem)) => Some(vec![check_arrival(task, &[], problem)]),
+            (Step::Migrate, Err(problem)) => Some(vec![plan_arrival_check(task, &[], problem)]),
             // The target keeps asking its engine service, until the other hosts have waited for its
             // lease to end.
             _ => None,
@@ -227,7 +227,7 @@ impl Rules<'_> {
     /// Handles a live move whose target does not answer, while the machine may run there.
     pub(super) fn after_silent_target(&self, task: &Task, problem: Problem) -> Option<Vec<Event>> {
         if task.step() == Some(Step::Migrate) {
-            return Some(vec![check_arrival(task, &[], problem)]);
+            return Some(vec![plan_arrival_check(task, &[], problem)]);
         }
         let is_removed = self.model.host_is_active(task.host()).is_none();
         (is_removed && !self.compute.may_outwait_target(task))
@@ -247,7 +247,7 @@ impl Rules<'_> {
         let cause = Problem::new(ProblemCode::EngineFailed, "the task was cancelled");
         vec![
             cancelled.into(),
-            check_arrival(task, &[Step::Migrate], cause),
+            plan_arrival_check(task, &[Step::Migrate], cause),
         ]
     }
 
@@ -270,7 +270,7 @@ impl Rules<'_> {
     }
 }
 
-fn check_arrival(task: &Task, also_done: &[Step], cause: Problem) -> Event {
+fn plan_arrival_check(task: &Task, also_done: &[Step], cause: Problem) -> Event {
     let done = task
         .done
         .iter()

@@ -76,7 +76,7 @@ impl Task {
 impl Batch {
     /// How many servers may be updated at once. One server goes first, until an update has
     /// succeeded.
-    pub(super) fn most_items(&self) -> usize {
+    pub(super) fn max_running_items(&self) -> usize {
         let is_proven = || {
             self.items
                 .values()

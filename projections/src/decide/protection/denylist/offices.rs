@@ -15,7 +15,7 @@ use crate::decide::protection::escalation;
 
 /// The maximum age of a list of spared phones for use by a new block. A sensor sends the list just
 /// before it reports the attack; an older list may lack phones.
-const LIST_IS_FRESH: Duration = Duration::from_secs(60);
+const MAX_LIST_AGE: Duration = Duration::from_secs(60);
 
 /// Narrows the offence of an address, so that its block cuts off no phone that the log knows of.
 /// Also returns the list of spared phones that the log still lacks for the block. `None` if nothing
@@ -46,7 +46,7 @@ pub(super) fn narrowed(
     let has_list = model
         .known_sources
         .spared_at(site, victim)
-        .is_some_and(|sent| at.since(sent) <= LIST_IS_FRESH);
+        .is_some_and(|sent| at.since(sent) <= MAX_LIST_AGE);
     if scope != Scope::AroundPhones || has_list {
         return Some((
             Offence {
@@ -84,7 +84,7 @@ pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<De
     };
     let source = offence.source;
     let scope = offence.scope;
-    let (sanction, until) = match offence.due {
+    let (sanction, until) = match offence.due_block {
         DueBlock::SoftBlock => (
             Sanction::SoftBlock,
             escalation::soft_until(offence.block, source, at),

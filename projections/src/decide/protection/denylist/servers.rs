@@ -30,7 +30,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
     if is_listed || current_block.is_some_and(|current_block| !current_block.detail.is_dynamic) {
         return None;
     }
-    let due = if offence.due == DueBlock::Block {
+    let due = if offence.due_block == DueBlock::Block {
         Sanction::Block
     } else {
         Sanction::SoftBlock

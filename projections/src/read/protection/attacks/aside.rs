@@ -6,13 +6,13 @@ use std::sync::Arc;
 use log_format::codec::{self, StateError};
 use serde::{Deserialize, Serialize};
 
-use super::segment::{MOST_ROWS, Segment};
+use super::segment::{MAX_SEGMENT_ROWS, Segment};
 use super::{AttackLog, AttackRow};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// Number of rows from which a segment is a part of its own, so that a checkpoint rewrites less
 /// than three megabytes.
-const APART_FROM: usize = MOST_ROWS / 2;
+const MIN_PART_ROWS: usize = MAX_SEGMENT_ROWS / 2;
 
 /// A part's unique name, which determines the attacks in the part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ impl AttackLog {
     pub fn parts(&self) -> Vec<Part> {
         self.segments
             .iter()
-            .filter(|segment| is_apart(segment))
+            .filter(|segment| is_saved_separately(segment))
             .map(|segment| Part(Arc::clone(segment)))
             .collect()
     }
@@ -100,7 +100,7 @@ impl AttackLog {
 
     /// Everything except the parts, as an [`Outline`].
     pub(in crate::read) fn outline(&self) -> impl Serialize {
-        let storage_of = |segment| match is_apart(segment) {
+        let storage_of = |segment| match is_saved_separately(segment) {
             true => SegmentStorage::Apart(Part(Arc::clone(segment)).name()),
             false => SegmentStorage::Here(segment.as_ref()),
         };
@@ -118,8 +118,8 @@ impl AttackLog {
     }
 }
 
-fn is_apart(segment: &Arc<Segment>) -> bool {
-    segment.len() >= APART_FROM
+fn is_saved_separately(segment: &Arc<Segment>) -> bool {
+    segment.len() >= MIN_PART_ROWS
 }
 
 impl Outline {

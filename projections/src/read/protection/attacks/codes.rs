@@ -5,10 +5,10 @@ use std::ops::{Range, RangeInclusive};
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::segment::MOST_ROWS;
+use super::segment::MAX_SEGMENT_ROWS;
 
 /// The codes that all columns with only one value share.
-static ZEROS: [u8; MOST_ROWS] = [0; MOST_ROWS];
+static ZEROS: [u8; MAX_SEGMENT_ROWS] = [0; MAX_SEGMENT_ROWS];
 
 /// One byte for each row, or two if there are more than 256 values.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -24,7 +24,7 @@ pub const MAX_TERMS: usize = 16;
 
 /// The search value that matches a missing field: an unknown country, or a system without name or
 /// customer.
-const NOWHERE: &str = "none";
+const MISSING_VALUE: &str = "none";
 
 /// The names that a search may contain.
 #[derive(Debug, Clone, Default)]
@@ -352,13 +352,13 @@ fn rule(value: &str) -> Result<Rule, String> {
 }
 
 fn country(value: &str) -> Result<Option<Country>, String> {
-    if value.eq_ignore_ascii_case(NOWHERE) {
+    if value.eq_ignore_ascii_case(MISSING_VALUE) {
         return Ok(None);
     }
     let country = Country::read(&value.to_ascii_uppercase());
     country
         .map(Some)
-        .ok_or_else(|| format!("give a country's two letters, such as PL, or {NOWHERE}"))
+        .ok_or_else(|| format!("give a country's two letters, such as PL, or {MISSING_VALUE}"))
 }
 
 /// A host by its name or its number.
@@ -385,7 +385,7 @@ fn system(
     endpoints: &Endpoints,
     field: fn(&Endpoint) -> &Text,
 ) -> Condition {
-    if value.eq_ignore_ascii_case(NOWHERE) {
+    if value.eq_ignore_ascii_case(MISSING_VALUE) {
         let ranges = endpoints.ranges_of(|endpoint| !field(endpoint).is_empty());
         return Condition::System {
             ranges,

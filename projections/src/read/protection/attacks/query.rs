@@ -159,7 +159,7 @@ impl AttackLog {
                 let rows: Vec<AttackRow> = self.tail_rows(&filter, order).cloned().collect();
                 return Either::Left(rows.into_iter());
             };
-            let selected = Selector::new(&filter).select(&segment, self.gone_of(piece));
+            let selected = Selector::new(&filter).select(&segment, self.dropped_rows_of(piece));
             let indexes: Vec<usize> = selected
                 .iter()
                 .flat_map(|selected| selected.places(order))
@@ -301,7 +301,7 @@ impl AttackLog {
         selector: &Selector<'_>,
     ) -> impl Iterator<Item = Selected<'a>> {
         let segments = self.segments.iter().enumerate();
-        segments.filter_map(|(index, segment)| selector.select(segment, self.gone_of(index)))
+        segments.filter_map(|(index, segment)| selector.select(segment, self.dropped_rows_of(index)))
     }
 
     fn pieces(&self, order: AttackOrder) -> impl Iterator<Item = Piece<'_>> {
@@ -314,7 +314,7 @@ impl AttackLog {
             };
             let segment = self.segments.get(piece);
             segment.map_or(Piece::Tail, |segment| {
-                Piece::Segment(segment, self.gone_of(piece))
+                Piece::Segment(segment, self.dropped_rows_of(piece))
             })
         })
     }

@@ -19,7 +19,7 @@ use super::{AttackRow, text_bytes};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of rows of a segment, so that an index fits into two bytes.
-pub(super) const MOST_ROWS: usize = 65_536;
+pub(super) const MAX_SEGMENT_ROWS: usize = 65_536;
 
 /// Attacks, oldest first.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -80,7 +80,7 @@ impl Canonical for RowSum {
 }
 
 impl Segment {
-    /// Builds a segment of at most [`MOST_ROWS`] attacks.
+    /// Builds a segment of at most [`MAX_SEGMENT_ROWS`] attacks.
     pub(super) fn of<'a, R>(rows: R) -> Self
     where
         R: ExactSizeIterator<Item = &'a AttackRow> + Clone,
@@ -194,11 +194,11 @@ impl Segment {
 
     /// The rows of an entry.
     pub(super) fn rows_of(&self, index: LogIndex) -> Range<usize> {
-        self.indexes.first_from(index.get(), 0..self.rows)..self.behind(index)
+        self.indexes.first_from(index.get(), 0..self.rows)..self.first_row_after(index)
     }
 
     /// The first row after an entry.
-    pub(super) fn behind(&self, last: LogIndex) -> usize {
+    pub(super) fn first_row_after(&self, last: LogIndex) -> usize {
         match last.get().checked_add(1) {
             Some(next) => self.indexes.first_from(next, 0..self.rows),
             None => self.rows,
@@ -338,8 +338,8 @@ mod tests {
         assert_eq!(joined.bytes(), whole.bytes());
         assert_eq!(
             (
-                joined.behind(LogIndex::new(9)),
-                joined.behind(LogIndex::new(u64::MAX))
+                joined.first_row_after(LogIndex::new(9)),
+                joined.first_row_after(LogIndex::new(u64::MAX))
             ),
             (5, 245)
         );

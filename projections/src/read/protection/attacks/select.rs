@@ -13,9 +13,9 @@ use super::rows::{CodedRows, MatchingRows};
 use super::segment::Segment;
 
 /// The number of rows that are marked at a time. A page is mostly found in the first few thousand.
-const MARKED: usize = 4_096;
+const BLOCK_ROWS: usize = 4_096;
 /// Searching for a marked row costs this many times more than scanning a row.
-const RARE: usize = 8;
+const SEARCH_COST_FACTOR: usize = 8;
 
 /// A filter that is prepared for segments.
 pub(super) struct Selector<'a> {
@@ -187,7 +187,7 @@ impl Stretch {
         let end = self
             .until
             .map_or(segment.len(), |until| segment.since(until));
-        dropped_rows.max(segment.since(self.since))..end.min(segment.behind(self.last))
+        dropped_rows.max(segment.since(self.since))..end.min(segment.first_row_after(self.last))
     }
 }
 
@@ -229,11 +229,11 @@ impl<'a> Selected<'a> {
         for block in blocks(self.range.clone()) {
             let start = block.start;
             let marks = self.marks(block);
-            if marks.len() / RARE < count(&marks) {
+            if marks.len() / SEARCH_COST_FACTOR < count(&marks) {
                 column.rows.count_marked(start, &marks, &mut counts);
                 continue;
             }
-            for code in ones(start, &marks).filter_map(|row| column.rows.code(row)) {
+            for code in marked_rows(start, &marks).filter_map(|row| column.rows.code(row)) {
                 if let Some(count) = counts.get_mut(code) {
                     *count += 1;
                 }
@@ -261,8 +261,8 @@ impl<'a> Selected<'a> {
     fn marked(&self, block: Range<usize>) -> Vec<usize> {
         let start = block.start;
         let marks = self.marks(block);
-        if count(&marks) <= marks.len() / RARE {
-            return ones(start, &marks).collect();
+        if count(&marks) <= marks.len() / SEARCH_COST_FACTOR {
+            return marked_rows(start, &marks).collect();
         }
         (start..)
             .zip(marks)
@@ -306,12 +306,12 @@ impl Marking<'_> {
 /// Splits a range at fixed boundaries.
 fn blocks(range: Range<usize>) -> impl DoubleEndedIterator<Item = Range<usize>> {
     let Range { start, end } = range;
-    let cuts = start / MARKED..end.div_ceil(MARKED);
-    cuts.map(move |block| start.max(block * MARKED)..end.min((block + 1) * MARKED))
+    let cuts = start / BLOCK_ROWS..end.div_ceil(BLOCK_ROWS);
+    cuts.map(move |block| start.max(block * BLOCK_ROWS)..end.min((block + 1) * BLOCK_ROWS))
 }
 
 /// The indexes of the marked rows; the first mark belongs to row `from`.
-fn ones(from: usize, marks: &[u8]) -> impl Iterator<Item = usize> {
+fn marked_rows(from: usize, marks: &[u8]) -> impl Iterator<Item = usize> {
     memchr::memchr_iter(1, marks).map(move |offset| from + offset)
 }
 

@@ -15,7 +15,7 @@ use crate::read::{Found, Page};
 
 /// The maximum number of sources that are grouped at once, which take about 200 megabytes. A source
 /// counts once for each segment that has it. More sources take several rounds.
-const GROUPED: usize = 1 << 22;
+const MAX_SOURCES_PER_ROUND: usize = 1 << 22;
 
 /// The attacks of one source.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl AttackLog {
             .iter()
             .map(|segment| segment.sources.rows.values())
             .sum();
-        let rounds = values.div_ceil(GROUPED).max(1);
+        let rounds = values.div_ceil(MAX_SOURCES_PER_ROUND).max(1);
         let rank = |group: &SourceGroup| (Reverse(group.attacks), group.source);
         let mut top = Vec::new();
         let mut total = 0;

@@ -16,7 +16,7 @@ const END: u8 = 0xff;
 const FILTERED_FROM: usize = 4_096;
 /// The maximum bits of a trigram filter: 8 KiB for 65,536 rows, since real texts have few different
 /// trigrams.
-const MOST_BITS: usize = 1 << 16;
+const MAX_FILTER_BITS: usize = 1 << 16;
 
 /// Texts that are searched.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -170,7 +170,7 @@ impl TrigramFilter {
         if bytes.len() < FILTERED_FROM {
             return Self::default();
         }
-        let bits = (bytes.len() * 8).next_power_of_two().min(MOST_BITS);
+        let bits = (bytes.len() * 8).next_power_of_two().min(MAX_FILTER_BITS);
         let mut words = vec![0; bits / 64];
         for triple in triples(bytes) {
             let (word, bit) = place(triple, bits);

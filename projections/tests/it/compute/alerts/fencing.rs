@@ -51,7 +51,7 @@ fn choose(cluster: &mut Cluster, fence: NetworkFence) {
 }
 
 /// The gateway fences `pbx`, and the second host stands by.
-fn armed() -> Fixture {
+fn armed_fixture() -> Fixture {
     let mut fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
     let cluster = &mut fixture.cluster;
     share_a_switch(cluster);
@@ -70,7 +70,7 @@ fn armed() -> Fixture {
 }
 
 fn isolate_ports(fixture: &mut Fixture) {
-    *fixture = armed();
+    *fixture = armed_fixture();
     probe(
         &mut fixture.cluster,
         TWO,
@@ -125,7 +125,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
         }),
     ];
     for (kind, fail) in failures {
-        let mut fixture = armed();
+        let mut fixture = armed_fixture();
         fail(&mut fixture);
         assert_eq!(
             outcomes(&fixture, &fixture.listed(kind).unwrap()),
@@ -161,7 +161,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
 
 #[test]
 fn a_long_lease_neither_ends_a_fenced_server_nor_hides_its_silence() {
-    let mut fixture = armed();
+    let mut fixture = armed_fixture();
     stop_palisade(&mut fixture);
     ask(&mut fixture, true);
     let alert = fixture.listed(AlertKind::HostInactive).unwrap();
@@ -203,7 +203,7 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
         (GuestPath::default(), "VLAN"),
         (elsewhere, "another subnet"),
     ] {
-        let mut fixture = armed();
+        let mut fixture = armed_fixture();
         probe(&mut fixture.cluster, TWO, path);
         fixture
             .cluster
@@ -226,7 +226,7 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
 #[test]
 fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
     for host in [ONE, TWO] {
-        let mut fixture = armed();
+        let mut fixture = armed_fixture();
         probe(&mut fixture.cluster, host, GuestPath::default());
         let state = fixture.cluster.state();
         let lan = state.network("lan").unwrap();
@@ -266,7 +266,7 @@ fn a_server_that_is_left_to_the_majority_is_named_without_a_gap_or_an_alert() {
         [""; 0],
         "a server without copies has no lease"
     );
-    assert_eq!(reasons(&armed()), [""; 0]);
+    assert_eq!(reasons(&armed_fixture()), [""; 0]);
     let mut fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
     fixture.cluster.see(&[BridgeState::Missing; 3]);
     assert_eq!(
@@ -274,7 +274,7 @@ fn a_server_that_is_left_to_the_majority_is_named_without_a_gap_or_an_alert() {
         (vec!["no_single_gateway"], vec![])
     );
 
-    let mut fixture = armed();
+    let mut fixture = armed_fixture();
     choose(&mut fixture.cluster, NetworkFence::Majority);
     fixture.cluster.due();
     assert_eq!(

@@ -88,7 +88,7 @@ impl Fixture {
     }
 
     /// Makes another host the polling one. It has observed nothing yet.
-    pub(super) fn turn_to(&mut self, host: HostId) {
+    pub(super) fn poll_from(&mut self, host: HostId) {
         self.view.this = host;
         self.facts = OwnFacts::default();
         self.this_host = Tracker::new(Some(host), SET_UP_PATIENCE);
@@ -113,7 +113,7 @@ impl Fixture {
     }
 
     /// Lets the leader, if there is one, and the polling host record the alerts that they find.
-    pub(super) fn look(&mut self) {
+    pub(super) fn poll(&mut self) {
         let Some(leader) = self.view.leader else {
             return;
         };
@@ -152,15 +152,15 @@ impl Fixture {
         }
     }
 
-    pub(super) fn look_after(&mut self, seconds: u64) {
+    pub(super) fn poll_after(&mut self, seconds: u64) {
         self.cluster.world.pass(seconds);
-        self.look();
+        self.poll();
     }
 
     /// Polls now, and again after the longest delay of any alert.
     pub(super) fn settle(&mut self) {
-        self.look();
-        self.look_after(SET_UP_PATIENCE.as_secs());
+        self.poll();
+        self.poll_after(SET_UP_PATIENCE.as_secs());
     }
 
     /// Submits what a host reports about alerts or messages.

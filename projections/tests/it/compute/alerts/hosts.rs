@@ -212,48 +212,48 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::Twin,
-        |fixture| notice(fixture, AlertKind::Twin),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Twin),
+        clear_dangers,
     ),
     (
         AlertKind::Secrets,
-        |fixture| notice(fixture, AlertKind::Secrets),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Secrets),
+        clear_dangers,
     ),
     (
         AlertKind::Clock,
-        |fixture| notice(fixture, AlertKind::Clock),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Clock),
+        clear_dangers,
     ),
     (
         AlertKind::Webhook,
-        |fixture| notice(fixture, AlertKind::Webhook),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Webhook),
+        clear_dangers,
     ),
     (
         AlertKind::Reports,
-        |fixture| notice(fixture, AlertKind::Reports),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Reports),
+        clear_dangers,
     ),
     (
         AlertKind::Tls,
-        |fixture| notice(fixture, AlertKind::Tls),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Tls),
+        clear_dangers,
     ),
     (
         AlertKind::Ports,
-        |fixture| notice(fixture, AlertKind::Ports),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Ports),
+        clear_dangers,
     ),
     (
         AlertKind::NoReports,
-        |fixture| notice(fixture, AlertKind::NoReports),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::NoReports),
+        clear_dangers,
     ),
     (
         AlertKind::Version,
-        |fixture| notice(fixture, AlertKind::Version),
-        notice_nothing,
+        |fixture| report_danger(fixture, AlertKind::Version),
+        clear_dangers,
     ),
 ];
 
@@ -363,7 +363,7 @@ fn pass_test(fixture: &mut Fixture) {
 }
 
 /// Makes a host report a danger of this kind, with a long text and no remedy.
-fn notice(fixture: &mut Fixture, kind: AlertKind) {
+fn report_danger(fixture: &mut Fixture, kind: AlertKind) {
     let trouble = ["something is wrong"; 6].join(" and ");
     fixture.status().dangers.push(Danger {
         host: TWO,
@@ -373,6 +373,6 @@ fn notice(fixture: &mut Fixture, kind: AlertKind) {
     });
 }
 
-fn notice_nothing(fixture: &mut Fixture) {
+fn clear_dangers(fixture: &mut Fixture) {
     fixture.status().dangers.clear();
 }

@@ -274,7 +274,7 @@ fn use_up_a_rate_limit(fixture: &mut Fixture) {
         .cycle();
     for condition in conditions.take(ALERT_MAILS_PER_CUSTOMER) {
         fixture.server().condition = Some(condition);
-        fixture.look_after(1);
+        fixture.poll_after(1);
     }
 }
 

@@ -42,11 +42,11 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
     let mut fixture = Fixture::new();
     for passage in [Outcome::Fails(()), Outcome::Works] {
         fixture.server().phones.passage = passage;
-        fixture.look();
-        fixture.look_after(10);
+        fixture.poll();
+        fixture.poll_after(10);
     }
     let mut sides_after = |seconds| {
-        fixture.look_after(seconds);
+        fixture.poll_after(seconds);
         let mut facts = PhoneFacts::default();
         let hosting = fixture.shown();
         facts.outcomes.offices = Outcome::Fails(OfficesGone {
@@ -71,7 +71,7 @@ fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() 
     let mut fixture = Fixture::new();
     let pbx = fixture.cluster.pbx;
     fixture.server().condition = Some(ServerCondition::Silent);
-    fixture.look();
+    fixture.poll();
     let alert = fixture.recorded(AlertKind::ServerSilent).unwrap();
     fixture.cluster.complete(ComputeCommand::Move {
         server: pbx,
@@ -90,7 +90,7 @@ fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() 
         );
     }
 
-    fixture.turn_to(TWO);
+    fixture.poll_from(TWO);
     let starting = ServerFacts {
         condition: Some(ServerCondition::Starting),
         ..serving(pbx)
@@ -248,7 +248,7 @@ fn a_block_without_effect_is_posted_to_the_webhook_although_no_test_has_failed()
         remedy: String::new(),
     };
     fixture.status().dangers.push(danger);
-    fixture.look();
+    fixture.poll();
     assert!(fixture.recorded(AlertKind::Unprotected).is_some());
     assert_eq!(posts(&fixture), before + 1);
 }
@@ -271,7 +271,7 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
     assert_eq!(reach(&fixture), (false, false, false));
     fixture.submit(ONE, MailTested { server: server() });
     fixture.cluster.lose(THREE);
-    fixture.look();
+    fixture.poll();
     assert_eq!(
         reach(&fixture),
         (true, false, false),
@@ -339,7 +339,7 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
         ..new("bare")
     });
     fixture.cluster.lose(ONE);
-    fixture.look();
+    fixture.poll();
 
     let alert = fixture.recorded(AlertKind::HostInactive).unwrap();
     let servers = affected(fixture.shown(), &alert, true);

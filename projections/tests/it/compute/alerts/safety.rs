@@ -13,7 +13,7 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (AlertKind::AlertsReachNobody, switch_copies_off, set_webhook),
     (AlertKind::ProofLate, miss_a_restore_test, |fixture| {
-        drop(fixture.cluster.do_what_is_due(&Integrity::Whole))
+        drop(fixture.cluster.run_due_tasks(&Integrity::Whole))
     }),
     (AlertKind::WouldNotSurvive, fail_over_twice, |fixture| {
         fixture.cluster.world.pass(3_600);

@@ -88,7 +88,7 @@ fn refresh_the_feed(fixture: &mut Fixture) {
 fn fail_to_send_a_mail(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::mailing());
     fixture.cluster.lose(THREE);
-    fixture.look();
+    fixture.poll();
     let message = fixture
         .cluster
         .world

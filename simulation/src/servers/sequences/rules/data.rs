@@ -89,7 +89,7 @@ impl World {
     }
 
     /// Whether a server is being deleted, or is one that the site gives up with its failback.
-    fn is_going(&self, key: ServerKey) -> bool {
+    fn is_being_removed(&self, key: ServerKey) -> bool {
         let (side, id) = key;
         let state = self.state(side);
         self.is_deleted((side, id))
@@ -108,7 +108,7 @@ impl World {
         named: &[Write],
         owner: Option<ServerKey>,
     ) -> bool {
-        let still_in_use = self.in_use(|server| Some(server) != owner && !self.is_going(server));
+        let still_in_use = self.in_use(|server| Some(server) != owner && !self.is_being_removed(server));
         self.judge.writes.release(named, &still_in_use)
     }
 

@@ -11,9 +11,9 @@ use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
 
 /// A target that is away for a shorter time must keep its copies.
-const MOMENT: Duration = Duration::from_secs(150);
+const BRIEF_ABSENCE: Duration = Duration::from_secs(150);
 /// The cluster must have noticed a target that has been back for this long.
-const NOTICED: Duration = Duration::from_secs(15);
+const RETURN_NOTICED_WITHIN: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub(super) struct Targets {
@@ -88,7 +88,7 @@ impl World {
         }
         let since = *self.judge.targets.away_since.get(&former.host)?;
         (self.has_base(task, id, &former) && !self.has_base(task, id, to)).then_some(())?;
-        if self.now < since + MOMENT {
+        if self.now < since + BRIEF_ABSENCE {
             let name = self.name((Side::Source, id));
             let seconds = (self.now - since).as_secs();
             let detail = format!(
@@ -102,7 +102,7 @@ impl World {
     }
 
     /// Whether a user's affinity settings require the new target, wherever the old copies are.
-    fn is_asked_for(&self, id: ServerId, former: HostId, new: HostId) -> bool {
+    fn is_required_by_affinity(&self, id: ServerId, former: HostId, new: HostId) -> bool {
         let state = self.source.state();
         let Some(server) = state.server(id) else {
             return false;
@@ -138,8 +138,8 @@ impl World {
             .filter(|machine| machine.faults.is_empty())?;
         machine
             .in_majority_since
-            .filter(|since| *since + NOTICED <= self.now)?;
-        (!self.is_asked_for(id, former.host, task.work.target()?.host)).then_some(())?;
+            .filter(|since| *since + RETURN_NOTICED_WITHIN <= self.now)?;
+        (!self.is_required_by_affinity(id, former.host, task.work.target()?.host)).then_some(())?;
         let ends = [&task.at, former].map(|pool| (pool.host, pool.pool.as_str()));
         if self.source.site.have_common_snapshot(id, ends)
             && !self.source.state().is_draining(former.host)

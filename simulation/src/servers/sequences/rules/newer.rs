@@ -11,7 +11,7 @@ use crate::servers::sequences::world::{Side, World};
 
 impl World {
     /// A server that runs from a local pool on a host without a fault, and has a recovery point.
-    fn well_server(&mut self, choice: &mut Choice) -> Option<Server> {
+    fn healthy_server(&mut self, choice: &mut Choice) -> Option<Server> {
         self.come_to_rest();
         let is_well = |server: &Server| {
             let host = server.place.host;
@@ -33,7 +33,7 @@ impl World {
         &mut self,
         choice: &mut Choice,
     ) -> Option<()> {
-        let server = self.well_server(choice)?;
+        let server = self.healthy_server(choice)?;
         let key = (Side::Source, server.id);
         let to = self
             .source
@@ -58,7 +58,7 @@ impl World {
 
     /// A server is copied, and its host then boots with that server's data from before the copy.
     pub(in crate::servers::sequences) fn old_disk(&mut self, choice: &mut Choice) -> Option<()> {
-        let server = self.well_server(choice)?;
+        let server = self.healthy_server(choice)?;
         let key = (Side::Source, server.id);
         let host = server.place.host;
         let earlier = self.source.engine(host)?.disk.clone();

@@ -202,7 +202,7 @@ impl World {
             let is_asked_for = |task: &Task| {
                 task.server() == Some(id)
                     && task.controls_start_and_stop()
-                    && !state.gives_way(task)
+                    && !state.yields_to_source(task)
             };
             let exemptions = [
                 (state.open_tasks().any(is_asked_for), Exemption::TaskOpen),

@@ -18,7 +18,7 @@ const IN_FLIGHT: Duration = Duration::from_secs(3);
 /// How long a host waits for the others before it starts servers alone, as the manual says.
 const ALONE_AFTER: Duration = Duration::from_secs(30);
 /// How long source and site take to agree once they reach each other: two polls and a stop.
-const AGREEING: Duration = Duration::from_secs(14);
+const AGREE_WITHIN: Duration = Duration::from_secs(14);
 
 /// The power state that users want for a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -287,7 +287,7 @@ impl World {
         self.link
             .up_since
             .zip(led_since)
-            .is_some_and(|(up, led)| up.max(led).max(since) + AGREEING <= self.now)
+            .is_some_and(|(up, led)| up.max(led).max(since) + AGREE_WITHIN <= self.now)
     }
 
     /// Whether a host could know at time `at` of a takeover that the site made at time `since`.
@@ -308,7 +308,7 @@ impl World {
             && (has_asked
                 || machine
                     .in_majority_since
-                    .is_some_and(|led| led.max(up).max(since) + AGREEING <= at))
+                    .is_some_and(|led| led.max(up).max(since) + AGREE_WITHIN <= at))
     }
 
     pub(in crate::servers::sequences) fn check_takeover_of_all(
@@ -453,7 +453,7 @@ impl World {
     }
 
     fn has_agreed_with_site(&self) -> bool {
-        self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREEING)))
+        self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREE_WITHIN)))
     }
 
     fn check_running(&mut self, side: Side, server: &Server) {

@@ -39,7 +39,7 @@ impl Family {
     }
 
     /// The names in nftables of the header, and of the set of private networks.
-    const fn words(self) -> (&'static str, &'static str) {
+    const fn nft_names(self) -> (&'static str, &'static str) {
         match self {
             Self::V4 => ("ip", "@private4"),
             Self::V6 => ("ip6", "@private6"),
@@ -60,7 +60,7 @@ impl Family {
         access
             .closed_networks()
             .find(|network| self.has(**network))?;
-        let (header, private) = self.words();
+        let (header, private) = self.nft_names();
         let open = list(access.open.iter().filter(|network| self.has(**network)));
         let not_open = open
             .map(|open| format!("{header} {field} != {open} "))
@@ -70,7 +70,7 @@ impl Family {
 
     /// The coarse prefixes that cover the private networks; `None` if too many are needed. Most new
     /// networks fall into one of them, and so change no rule.
-    fn covers(self, access: &Access<'_>) -> Option<BTreeSet<IpNet>> {
+    fn covering_prefixes(self, access: &Access<'_>) -> Option<BTreeSet<IpNet>> {
         let cover = |network: &IpNet| {
             let length = match network.addr() {
                 IpAddr::V4(address) if u32::from(address) >> 24 == 10 => 8,
@@ -142,11 +142,11 @@ fn open_targets(family: Family, own_network: IpNet, access: &Access<'_>) -> Vec<
         return vec![String::new()];
     }
     let (_, offset) = family.offsets();
-    let (header, private) = family.words();
+    let (header, private) = family.nft_names();
     let outside = |covers: BTreeSet<IpNet>| {
         Vec::from_iter(covers.into_iter().map(|cover| compare(offset, "!=", cover))).join(" ")
     };
-    let mut tests = Vec::from_iter(family.covers(access).map(outside));
+    let mut tests = Vec::from_iter(family.covering_prefixes(access).map(outside));
     tests.extend([
         compare(offset, "==", own_network),
         format!("{header} daddr != {private}"),
@@ -161,7 +161,7 @@ pub(super) fn received(family: Family, access: &Access<'_>) -> Vec<String> {
     };
     let rule = format!("{closed} jump $ID_called");
     let within = |cover| format!("{} {rule}", compare(family.offsets().0, "==", cover));
-    match family.covers(access) {
+    match family.covering_prefixes(access) {
         Some(covers) => covers.into_iter().map(within).collect(),
         None => vec![rule],
     }

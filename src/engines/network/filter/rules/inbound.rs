@@ -7,7 +7,7 @@ use engine_protocol::PortVisits;
 use ipnet::IpNet;
 use log_format::event::{InboundPorts, OpenTo, PortRule};
 
-use super::{list, timed};
+use super::{list, timed_set_properties};
 use crate::network::call_packets::{SIP_RESPONSE, media_rules, raw_text, sip_rule};
 use crate::network::filter::access::Access;
 
@@ -29,13 +29,13 @@ pub(in crate::network::filter) const BEGUN_DAYS: u32 = 3_650;
 pub(in crate::network::filter) const PARTIAL: u32 = 1;
 /// The rate at which one port may add visitors. At this rate, a port fills less than a third of the
 /// visitors' set in a week.
-const PACE: &str = "2/hour burst 128 packets";
+const VISITOR_RATE: &str = "2/hour burst 128 packets";
 /// The maximum number of ports whose rate is tracked, and for how long.
-const PACED_PORTS: (usize, &str) = (256, "1d");
+const RATE_LIMITED_PORTS: (usize, &str) = (256, "1d");
 /// The maximum number of tracked inbound UDP flows, and how long the guest has to answer one.
-const ASKED: (usize, &str) = (1_536, "10s");
+const INBOUND_FLOWS: (usize, &str) = (1_536, "10s");
 /// How long answers pass unchecked after a flow that the guest began did not fit into its set.
-const CROWDED: (usize, &str) = (1, "30s");
+const OVERFLOW_GRACE: (usize, &str) = (1, "30s");
 /// The UDP ports that no call uses. NFS, IAX2, mDNS and LLMNR have requests that begin like RTP,
 /// but their ports are odd, while RTP ports are even.
 const NO_CALL_PORTS: &str = "{ 0-1023, 2049, 4569, 5353, 5355 }";
@@ -76,7 +76,7 @@ pub(super) struct Additions {
     pub(super) late_notes: &'static str,
     /// The fast path of the chain `received`, and its last rule.
     pub(super) calls: &'static [&'static str],
-    pub(super) judgement: Option<&'static str>,
+    pub(super) last_rule: Option<&'static str>,
 }
 
 impl Additions {
@@ -91,7 +91,7 @@ impl Additions {
             VISITS.replace("$IF_ANSWER", IF_FROM_SERVICE)
         } else {
             additions.calls = &RTP;
-            additions.judgement = Some("goto $ID_inbound");
+            additions.last_rule = Some("goto $ID_inbound");
             VISITS.replace("$IF_ANSWER", IF_ASKED) + &inbound_chains(ports, access.phones)
         };
         additions.declarations = template
@@ -113,7 +113,7 @@ fn inbound_chains(ports: &InboundPorts, phones: &[IpAddr]) -> String {
     let phones = Vec::from_iter(phones.iter().copied().map(IpNet::from));
     TEMPLATE
         .replace("$PORT_RULES", &rules.join("\n"))
-        .replace("$PHONES", &admitting("", &phones).join("\n"))
+        .replace("$PHONES", &admit_rules("", &phones).join("\n"))
 }
 
 /// The rules that apply `verdict` to the datagrams of a call.
@@ -122,22 +122,22 @@ fn for_calls(verdict: &str) -> String {
 }
 
 /// The template's placeholders and values that are the same for all servers.
-pub(super) fn fixed_words() -> [(&'static str, String); 10] {
+pub(super) fn fixed_placeholders() -> [(&'static str, String); 10] {
     let retention = format!("{}s", PortVisits::KEPT_SECONDS);
     [
-        ("$ASKED_SET", timed(ASKED)),
-        ("$CROWDED_SET", timed(CROWDED)),
-        ("$SERVED_SET", timed((MAX_SERVED, &retention))),
+        ("$ASKED_SET", timed_set_properties(INBOUND_FLOWS)),
+        ("$CROWDED_SET", timed_set_properties(OVERFLOW_GRACE)),
+        ("$SERVED_SET", timed_set_properties((MAX_SERVED, &retention))),
         (
             "$BARRED_SET",
-            timed((MAX_BARRED, &format!("{BARRED_SECONDS}s"))),
+            timed_set_properties((MAX_BARRED, &format!("{BARRED_SECONDS}s"))),
         ),
-        ("$PACE_SET", timed(PACED_PORTS)),
-        ("$NOTES_SET", timed((4, &retention))),
+        ("$PACE_SET", timed_set_properties(RATE_LIMITED_PORTS)),
+        ("$NOTES_SET", timed_set_properties((4, &retention))),
         ("$AGE_LIMIT", format!("{BEGUN_DAYS}d")),
         ("$BEGUN", BEGUN.to_string()),
         ("$PARTIAL", PARTIAL.to_string()),
-        ("$PACE", PACE.to_owned()),
+        ("$PACE", VISITOR_RATE.to_owned()),
     ]
 }
 
@@ -153,13 +153,13 @@ fn lines_of(rule: &PortRule) -> Vec<String> {
             OpenTo::Network(network) => networks.push(*network),
         }
     }
-    let mut lines = admitting(&ports, &networks);
+    let mut lines = admit_rules(&ports, &networks);
     lines.push(format!("{ports} {other_sources_verdict}"));
     lines
 }
 
 /// The lines that admit the packets from these networks which pass `test`.
-fn admitting(test: &str, networks: &[IpNet]) -> Vec<String> {
+fn admit_rules(test: &str, networks: &[IpNet]) -> Vec<String> {
     // nftables refuses a set whose networks overlap.
     let networks = IpNet::aggregate(&networks.to_vec());
     let line = |header: &str, is_of_family: fn(&IpAddr) -> bool| {

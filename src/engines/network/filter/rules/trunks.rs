@@ -15,7 +15,7 @@ pub(super) const TOLL_FRAUD_RULES: &str = include_str!("../toll_fraud.nft");
 
 /// The beginnings of an INVITE to a number, and the bit of the datagram at which the number starts.
 const INVITES: [&str; 2] = ["INVITE sip:", "INVITE tel:"];
-const NUMBER_AT: usize = 152;
+const NUMBER_BIT_OFFSET: usize = 152;
 /// The status line that overwrites the first bytes of a refused INVITE. The rest of the request
 /// line becomes the reason phrase. A 403 would look like a wrong password to the phone, and a 503
 /// makes a proxy give up on its carrier.
@@ -41,11 +41,11 @@ const TCP_HEADERS: [usize; 2] = [5, 8];
 
 /// The declarations of the port's sets and chains.
 pub(super) fn declarations() -> String {
-    let mut rules = first_bytes("meta l4proto udp", 64, &METHODS);
+    let mut rules = first_bytes_rules("meta l4proto udp", 64, &METHODS);
     for header_words in TCP_HEADERS {
         let segment = format!("tcp doff {header_words}");
         let start = 32 * header_words;
-        rules.extend(first_bytes(
+        rules.extend(first_bytes_rules(
             &segment,
             start,
             METHODS.get(..METHODS_OVER_TCP).unwrap_or_default(),
@@ -67,7 +67,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
                     is_toll,
                 }: &TollPrefix| {
         let digits = (text.len()..text.len() + digits)
-            .map(|index| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * index));
+            .map(|index| format!("@th,{},8 0x30-0x39", NUMBER_BIT_OFFSET + 8 * index));
         let verdict = if *is_toll {
             "goto $ID_ending"
         } else {
@@ -75,7 +75,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
         }
         .to_owned();
         Vec::from_iter(
-            [begins(NUMBER_AT, text)]
+            [match_text_at(NUMBER_BIT_OFFSET, text)]
                 .into_iter()
                 .chain(digits)
                 .chain([verdict]),
@@ -83,7 +83,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
         .join(" ")
     };
     let invites =
-        INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
+        INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", match_text_at(64, start)));
     let reflect_rule = |network: &IpNet| match network.addr() {
         IpAddr::V4(address) => format!("ip saddr {address} ip saddr set ip daddr ip daddr set {address} udp checksum set 0"),
         IpAddr::V6(address) => format!("ip6 saddr {address} ip6 saddr set ip6 daddr ip6 daddr set {address}"),
@@ -99,12 +99,12 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
             "$PREFIXES",
             &Vec::from_iter(settings.tolls.iter().map(rule)).join("\n"),
         )
-        .replace("$ENDINGS", &endings(&settings.emergency_numbers).join("\n"))
+        .replace("$ENDINGS", &number_end_rules(&settings.emergency_numbers).join("\n"))
         .replace("$INVITES", &invites.join("\n"))
 }
 
 /// The matches that test for `text` at the bit offset `start` of a datagram.
-fn begins(start: usize, text: &str) -> String {
+fn match_text_at(start: usize, text: &str) -> String {
     let starts = (start..).step_by(8 * COMPARED_BYTES);
     let test = |(start, part): (usize, &[u8])| {
         format!("@th,{start},{} 0x{}", 8 * part.len(), HEXLOWER.encode(part))
@@ -114,7 +114,7 @@ fn begins(start: usize, text: &str) -> String {
 
 /// The rules that find a number's end, and refuse the call unless the number ends in an emergency
 /// number.
-fn endings(emergency_numbers: &[String]) -> Vec<String> {
+fn number_end_rules(emergency_numbers: &[String]) -> Vec<String> {
     let any_of = |texts: Vec<&str>| {
         Vec::from_iter(
             texts
@@ -126,7 +126,7 @@ fn endings(emergency_numbers: &[String]) -> Vec<String> {
     let ends = any_of(NUMBER_ENDS.to_vec());
     let lengths = BTreeSet::from_iter(emergency_numbers.iter().map(String::len));
     let mut rules = Vec::new();
-    for end in NUMBER_LENGTHS.map(|length| NUMBER_AT + 8 * length) {
+    for end in NUMBER_LENGTHS.map(|length| NUMBER_BIT_OFFSET + 8 * length) {
         for length in &lengths {
             let numbers = emergency_numbers
                 .iter()
@@ -157,7 +157,7 @@ pub(super) fn dialog_key(uri: &str) -> String {
 }
 
 /// The rules for packets whose data begins at the bit `start` of their transport header.
-fn first_bytes(packet_match: &str, start: usize, methods: &[&str]) -> Vec<String> {
+fn first_bytes_rules(packet_match: &str, start: usize, methods: &[&str]) -> Vec<String> {
     let rule = |text: &str, verdict| {
         format!(
             "{packet_match} @th,{start},{} 0x{} {verdict}",

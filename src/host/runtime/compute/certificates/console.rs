@@ -17,7 +17,7 @@ pub(crate) struct ConsoleCertificateTask {
     engines: Arc<EngineHost>,
     console: CertificateSetter,
     /// Which certificate the console has for each name.
-    shown: BTreeMap<String, SecretId>,
+    installed: BTreeMap<String, SecretId>,
 }
 
 impl BackgroundTask for ConsoleCertificateTask {
@@ -34,7 +34,7 @@ impl BackgroundTask for ConsoleCertificateTask {
                 .await
                 .and_then(|pem| Ok(self.console.set_for(&name, &pem)?))
             {
-                Ok(()) => _ = self.shown.insert(name, issued.pem.key),
+                Ok(()) => _ = self.installed.insert(name, issued.pem.key),
                 Err(error) => {
                     outcome = BackgroundTaskOutcome::failed(
                         Next::After(RETRY_AFTER),
@@ -52,7 +52,7 @@ impl ConsoleCertificateTask {
         Self {
             engines,
             console,
-            shown: BTreeMap::new(),
+            installed: BTreeMap::new(),
         }
     }
 
@@ -72,14 +72,14 @@ impl ConsoleCertificateTask {
                 .zip(certificate.record.issued.as_ref())
         }));
         for (name, _) in self
-            .shown
+            .installed
             .extract_if(.., |name, _| !wanted.contains_key(name))
         {
             self.console.remove(&name);
         }
         let changes = wanted
             .into_iter()
-            .filter(|(name, issued)| self.shown.get(*name) != Some(&issued.pem.key));
+            .filter(|(name, issued)| self.installed.get(*name) != Some(&issued.pem.key));
         changes.map(|(_, issued)| issued.clone()).collect()
     }
 }

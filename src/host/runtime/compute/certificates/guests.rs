@@ -11,7 +11,7 @@ use log_format::ids::SecretId;
 use log_format::time::Timestamp;
 use projections::decide::{CertificateCommand, ComputeCommand};
 
-use super::{one_line, script};
+use super::{one_line, shell_request};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
@@ -33,7 +33,7 @@ pub(crate) struct GuestCertificateTask {
     next_polls: BTreeMap<(SecretId, Timestamp), (Duration, u32)>,
 }
 
-struct Due {
+struct DueInstallation {
     subject: Subject,
     run: Timestamp,
     issued: CertificateIssued,
@@ -52,7 +52,7 @@ impl BackgroundTask for GuestCertificateTask {
         let results = join_all(due.iter().map(|installation| self.install(installation))).await;
         let mut outcome = BackgroundTaskOutcome::ok(next);
         for (
-            Due {
+            DueInstallation {
                 subject,
                 run,
                 issued,
@@ -110,7 +110,7 @@ impl GuestCertificateTask {
     }
 
     /// The due installations that have waited longest.
-    fn due(&mut self) -> Vec<Due> {
+    fn due(&mut self) -> Vec<DueInstallation> {
         let host = &self.engines.host;
         let previous_polls = std::mem::take(&mut self.next_polls);
         let mut due = Vec::new();
@@ -137,7 +137,7 @@ impl GuestCertificateTask {
         due.sort_by_key(|(next_poll, ..)| *next_poll);
         let longest_waiting = due.into_iter().take(MAX_AT_ONCE);
         longest_waiting
-            .map(|(_, server, issued)| Due {
+            .map(|(_, server, issued)| DueInstallation {
                 subject: server.subject(),
                 run: server.condition.1,
                 issued: issued.clone(),
@@ -148,12 +148,12 @@ impl GuestCertificateTask {
     /// Installs a certificate in its server. Returns whether the server was seen to present it.
     async fn install(
         &self,
-        Due {
+        DueInstallation {
             subject, issued, ..
-        }: &Due,
+        }: &DueInstallation,
     ) -> anyhow::Result<bool> {
         let pem = self.engines.open_certificate(issued).await?;
-        let request = script(subject.id, include_str!("install.sh"));
+        let request = shell_request(subject.id, include_str!("install.sh"));
         match self
             .engines
             .run_session(self.engines.local_host_id(), request, pem)

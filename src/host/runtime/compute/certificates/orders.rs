@@ -29,7 +29,7 @@ const MAX_ORDER_TIME: Duration = Duration::from_secs(1_800);
 
 pub(crate) struct CertificateOrderTask(pub(crate) Arc<EngineHost>);
 
-struct Due {
+struct DueOrder {
     account: AcmeSet,
     server: Option<Subject>,
     names: Vec<String>,
@@ -60,7 +60,7 @@ impl BackgroundTask for CertificateOrderTask {
 }
 
 impl CertificateOrderTask {
-    fn due(&self) -> Option<Due> {
+    fn due(&self) -> Option<DueOrder> {
         let now = self.0.host.clocks.now().wall;
         let compute = &self.0.host.views().compute;
         let certificate = compute.certificate_to_order(now)?;
@@ -69,7 +69,7 @@ impl CertificateOrderTask {
                 .server
                 .is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
         };
-        Some(Due {
+        Some(DueOrder {
             account: compute.acme()?.clone(),
             server: certificate.server.map(Server::subject),
             names: certificate.names.to_vec(),
@@ -79,7 +79,7 @@ impl CertificateOrderTask {
         })
     }
 
-    async fn attempt(&self, due: Due) -> CertificateCommand {
+    async fn attempt(&self, due: DueOrder) -> CertificateCommand {
         let authority = self.0.authority(&due.account.settings);
         let mut challenges = Challenges::new(&self.0, &due.targets);
         let result = timeout(
@@ -117,12 +117,12 @@ impl CertificateOrderTask {
 
     async fn order(
         &self,
-        due: &Due,
+        due: &DueOrder,
         authority: &AcmeClient,
         challenges: &mut Challenges<'_>,
     ) -> anyhow::Result<CertificateIssued> {
         let engines = &self.0;
-        let Due {
+        let DueOrder {
             account: AcmeSet { settings, key },
             server,
             names,

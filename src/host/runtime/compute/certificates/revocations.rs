@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause before a revocation that has failed is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(300);
 /// How long the task counts as failed after a refusal, so that an administrator sees its alert.
-const REFUSAL_SHOWN: Duration = Duration::from_secs(86_400);
+const REFUSAL_ALERT_DURATION: Duration = Duration::from_secs(86_400);
 const MAX_REVOCATION_TIME: Duration = Duration::from_secs(120);
 
 pub(crate) struct RevocationTask {
@@ -39,7 +39,7 @@ impl BackgroundTask for RevocationTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
-        let record_result = self.note(now).await;
+        let record_result = self.record_public_certificate(now).await;
         if let Some((account, certificate)) = self.due(now) {
             let names = certificate.names.join(", ");
             let describe =
@@ -47,7 +47,7 @@ impl BackgroundTask for RevocationTask {
             match self.revoke(account, certificate.clone()).await {
                 Ok(None) => {}
                 Ok(Some(refusal)) => {
-                    self.refused = Some((now.after(REFUSAL_SHOWN), describe(refusal)))
+                    self.refused = Some((now.after(REFUSAL_ALERT_DURATION), describe(refusal)))
                 }
                 Err(error) => {
                     let problem = describe(format!("{error:#}"));
@@ -78,7 +78,7 @@ impl RevocationTask {
         }
     }
 
-    async fn note(&self, now: Timestamp) -> anyhow::Result<()> {
+    async fn record_public_certificate(&self, now: Timestamp) -> anyhow::Result<()> {
         let due = {
             let views = self.engines.host.views();
             views

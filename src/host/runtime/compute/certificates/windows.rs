@@ -15,7 +15,7 @@ use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The bounds to which a CA's `Retry-After` is clamped.
-const WAITS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
+const WAIT_BOUNDS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
 /// The interval between polls if the CA sends no `Retry-After`, or does not answer.
 const USUAL_WAIT: Duration = Duration::from_secs(6 * 3_600);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -45,7 +45,7 @@ impl BackgroundTask for RenewalWindowTask {
         .await;
         let wait = authority
             .not_before(now)
-            .map_or(USUAL_WAIT, |at| at.since(now).clamp(WAITS.0, WAITS.1));
+            .map_or(USUAL_WAIT, |at| at.since(now).clamp(WAIT_BOUNDS.0, WAIT_BOUNDS.1));
         self.next_polls.insert(issued.pem.key, now.after(wait));
         // Without an answer, the renewal time still follows from the certificate's lifetime.
         let window = window
@@ -106,7 +106,7 @@ impl RenewalWindowTask {
                 previous_polls
                     .get(&issued.pem.key)
                     .copied()
-                    .unwrap_or(now.after(WAITS.0)),
+                    .unwrap_or(now.after(WAIT_BOUNDS.0)),
             )
         };
         self.next_polls = certificates.iter().copied().map(next_poll_entry).collect();

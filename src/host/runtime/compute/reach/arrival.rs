@@ -52,7 +52,7 @@ impl Arrival {
 
     /// Records one round of health checks, and returns the verdict once there is one. `has_served`
     /// says whether the server has answered a phone on this host.
-    pub(super) fn see(
+    pub(super) fn record_check(
         &mut self,
         reach: Reach,
         has_served: bool,
@@ -172,7 +172,7 @@ mod tests {
             let (reach, has_served) = check_at(second);
             Some(
                 arrival
-                    .see(reach, has_served, Duration::from_secs(second))?
+                    .record_check(reach, has_served, Duration::from_secs(second))?
                     .map(|()| second),
             )
         };

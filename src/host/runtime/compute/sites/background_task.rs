@@ -30,7 +30,7 @@ const MAX_BLOCKS: usize = 300_000;
 
 /// The last attempt to send the lists to a site.
 #[derive(Clone, Copy)]
-struct Sent {
+struct ListsAttempt {
     /// The monotonic time of the attempt.
     at: Duration,
     /// The hash of the lists, and when the site accepted them.
@@ -39,7 +39,7 @@ struct Sent {
 
 pub(crate) struct SiteTask {
     engines: Arc<EngineHost>,
-    sent: BTreeMap<PairingId, Sent>,
+    sent: BTreeMap<PairingId, ListsAttempt>,
     /// What each site has last accepted about the servers, and when.
     reported: Mutex<BTreeMap<String, (Duration, Vec<ReportedServer>)>>,
 }
@@ -109,8 +109,8 @@ impl SiteTask {
     async fn sync_site(
         &self,
         name: &str,
-        last_attempt: Option<Sent>,
-    ) -> (Option<Sent>, Option<Problem>) {
+        last_attempt: Option<ListsAttempt>,
+    ) -> (Option<ListsAttempt>, Option<Problem>) {
         let now = self.engines.host.clocks.now().monotonic;
         // Send the states first, or the site would restart a deleted server whose failback is no
         // longer open.
@@ -129,7 +129,7 @@ impl SiteTask {
             .filter(is_up_to_date)
         {
             return (
-                Some(Sent {
+                Some(ListsAttempt {
                     at: now,
                     accepted: Some(accepted),
                 }),
@@ -138,7 +138,7 @@ impl SiteTask {
         }
         let sent = async { self.engines.target(name).await?.ask::<bool>(&lists).await }.await;
         (
-            Some(Sent {
+            Some(ListsAttempt {
                 at: now,
                 accepted: (sent == Ok(true)).then_some((hash, now)),
             }),

@@ -29,7 +29,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::background_task::LISTS_INTERVAL;
-use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, lost};
+use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, unreachable_problem};
 use crate::runtime::compute::host::EngineHost;
 use crate::shared_files::SharedFiles;
 
@@ -100,7 +100,7 @@ impl PairingHandler for SiteHandler {
                 );
                 serving
                     .await
-                    .unwrap_or_else(|_| Err(lost("the request took too long")))
+                    .unwrap_or_else(|_| Err(unreachable_problem("the request took too long")))
             };
             match served {
                 Ok(FollowUp::Nothing) => {}
@@ -167,7 +167,7 @@ impl SiteHandler {
             .or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
         Arc::clone(semaphore)
             .try_acquire_owned()
-            .map_err(|_| lost("it has too many connections of this cluster"))
+            .map_err(|_| unreachable_problem("it has too many connections of this cluster"))
     }
 
     async fn serve_unpaired(
@@ -199,7 +199,7 @@ impl SiteHandler {
         let reading = timeout(REQUEST_TIMEOUT, wire::read(stream, MAX_MESSAGE_BYTES));
         let request = reading
             .await
-            .map_err(|_| lost("the request took too long"))???;
+            .map_err(|_| unreachable_problem("the request took too long"))???;
         let follow_up = match request {
             SiteRequest::Pair(_) => FollowUp::Nothing,
             SiteRequest::Status { open, done } => {
@@ -210,7 +210,7 @@ impl SiteHandler {
             }
             SiteRequest::Points => return answer(stream, &self.inventory(site)).await,
             SiteRequest::Lists { blocked, allowed } => {
-                return answer(stream, &self.keep_lists(site, blocked, allowed).await?).await;
+                return answer(stream, &self.store_lists(site, blocked, allowed).await?).await;
             }
             SiteRequest::Copy {
                 manifest,
@@ -247,7 +247,7 @@ impl SiteHandler {
         let result = match follow_up {
             FollowUp::Nothing => Ok(()),
             FollowUp::Receive(offer, _permit) => {
-                let keep = |arrival| self.keep_point(site, &offer, arrival);
+                let keep = |arrival| self.record_point(site, &offer, arrival);
                 streams::receive_admitted(client, stream, offer.admission.clone(), keep)
                     .await
                     .map(drop)
@@ -280,7 +280,7 @@ impl SiteHandler {
         let host = &self.engines.host;
         host.confirm()
             .await
-            .ok_or_else(|| lost("it hears no majority of its hosts"))?;
+            .ok_or_else(|| unreachable_problem("it hears no majority of its hosts"))?;
         let open = Vec::from_iter(open.iter().take(MAX_FAILBACKS).map(|id| site.other_id(*id)));
         let done = Vec::from_iter(
             done.iter()
@@ -329,7 +329,7 @@ impl SiteHandler {
         let host = &self.engines.host;
         host.confirm()
             .await
-            .ok_or_else(|| lost("it hears no majority of its hosts"))?;
+            .ok_or_else(|| unreachable_problem("it hears no majority of its hosts"))?;
         let changes = host
             .views()
             .compute
@@ -370,7 +370,7 @@ impl SiteHandler {
     }
 
     /// Stores the source's lists. Returns `false` if the previous lists arrived too recently.
-    async fn keep_lists(
+    async fn store_lists(
         &self,
         site: &Site,
         blocked: String,
@@ -399,10 +399,10 @@ impl SiteHandler {
                 Err(_) => (FeedEntries::of(std::iter::empty()), blocked.lines().count()),
             };
             let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-            let file = files.put(entries.write().as_bytes()).map_err(lost)?;
+            let file = files.put(entries.write().as_bytes()).map_err(unreachable_problem)?;
             Ok::<_, Problem>((file, (count(entries.len()), count(left_out))))
         });
-        let (file, counts) = storing.await.map_err(lost)??;
+        let (file, counts) = storing.await.map_err(unreachable_problem)??;
         allowed.truncate(SiteAllowlistSet::MAX);
         let lists = RemoteReport::Lists {
             site: site.name.clone(),
@@ -473,7 +473,7 @@ impl SiteHandler {
             .map(|(_, pool)| pool);
         let pool = existing_pool
             .or(expected_pool)
-            .ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
+            .ok_or_else(|| unreachable_problem("another copy of this server has begun meanwhile"))?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute
             .room_of_source(&site.name)
@@ -505,7 +505,7 @@ impl SiteHandler {
         })
     }
 
-    async fn keep_point(
+    async fn record_point(
         &self,
         site: &Site,
         offer: &Offer,

@@ -105,7 +105,7 @@ impl FromStr for Invitation {
     }
 }
 
-fn failed(error: impl fmt::Display) -> Problem {
+fn key_problem(error: impl fmt::Display) -> Problem {
     Problem::new(
         ProblemCode::EngineFailed,
         format!("make the key of the pairing: {error}"),
@@ -115,22 +115,22 @@ fn failed(error: impl fmt::Display) -> Problem {
 impl EngineHost {
     /// Generates a key, and stores it on a majority of the hosts.
     async fn new_pairing_key(&self) -> Result<(PairingKey, Sealed), Problem> {
-        let pair = rcgen::KeyPair::generate().map_err(failed)?;
+        let pair = rcgen::KeyPair::generate().map_err(key_problem)?;
         let certificate = rcgen::CertificateParams::default()
             .self_signed(&pair)
-            .map_err(failed)?;
+            .map_err(key_problem)?;
         let key = PairingKey {
             certificate: certificate.der().to_vec(),
             key: pair.serialize_der(),
         };
-        let length = u16::try_from(key.key.len()).map_err(failed)?.to_be_bytes();
+        let length = u16::try_from(key.key.len()).map_err(key_problem)?.to_be_bytes();
         let bytes = [&length[..], &key.key, &key.certificate].concat();
         Ok((
             key,
             self.secrets
                 .seal(bytes, PAIRING_KEY.to_owned())
                 .await
-                .map_err(failed)?,
+                .map_err(key_problem)?,
         ))
     }
 
@@ -140,7 +140,7 @@ impl EngineHost {
         let parts = bytes
             .split_first_chunk()
             .and_then(|(length, rest)| rest.split_at_checked(u16::from_be_bytes(*length).into()));
-        let (key, certificate) = parts.ok_or_else(|| failed("it is damaged"))?;
+        let (key, certificate) = parts.ok_or_else(|| key_problem("it is damaged"))?;
         Ok(PairingKey {
             certificate: certificate.to_vec(),
             key: key.to_vec(),
@@ -164,12 +164,12 @@ impl EngineHost {
         }
         let id = id
             .map_or_else(|| system::random().map(PairingId::new), Ok)
-            .map_err(failed)?;
+            .map_err(key_problem)?;
         let (own_key, key) = self.new_pairing_key().await?;
-        let secret = system::random().map_err(failed)?;
+        let secret = system::random().map_err(key_problem)?;
         let pin = own_key
             .pin()
-            .ok_or_else(|| failed("its certificate cannot be read"))?;
+            .ok_or_else(|| key_problem("its certificate cannot be read"))?;
         let text = Invitation {
             id,
             pin,

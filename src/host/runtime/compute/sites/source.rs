@@ -14,7 +14,7 @@ use projections::decide::{RemoteReport, ReportedServer};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 
-use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, lost};
+use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, unreachable_problem};
 use crate::runtime::compute::host::EngineHost;
 
 /// How long one address of a site may take to connect, with the handshake.
@@ -57,23 +57,23 @@ pub(super) struct Target {
 impl Target {
     async fn connect(&self) -> Result<RawStream, Problem> {
         let (host, port) =
-            split_address(&self.address).ok_or_else(|| lost("its address is none"))?;
+            split_address(&self.address).ok_or_else(|| unreachable_problem("its address is none"))?;
         let resolving = timeout(CONNECT_TIMEOUT, actuators::resolver::resolve(host)).await;
         let addresses = resolving
-            .map_err(|_| lost("its name does not resolve"))?
-            .map_err(lost)?;
-        let mut result = Err(lost("its name has no address"));
+            .map_err(|_| unreachable_problem("its name does not resolve"))?
+            .map_err(unreachable_problem)?;
+        let mut result = Err(unreachable_problem("its name has no address"));
         for address in addresses.into_iter().take(MAX_ADDRESSES) {
             let connecting =
                 pairing::connect((address, port).into(), self.id, &self.own_key, self.pin);
             result = match timeout(CONNECT_TIMEOUT, connecting).await {
                 Ok(Ok(stream)) => return Ok(stream),
-                Ok(Err(error)) if is_refused_handshake(&error) => Err(lost(
+                Ok(Err(error)) if is_refused_handshake(&error) => Err(unreachable_problem(
                     "it does not accept this pairing. It may have ended it, or made a newer invitation; \
                      `palisade site invite` there and `palisade site add` here pair them again",
                 )),
-                Ok(Err(error)) => Err(lost(format!("{}: {error}", self.address))),
-                Err(_) => Err(lost(format!("{} does not answer", self.address))),
+                Ok(Err(error)) => Err(unreachable_problem(format!("{}: {error}", self.address))),
+                Err(_) => Err(unreachable_problem(format!("{} does not answer", self.address))),
             };
         }
         result
@@ -109,7 +109,7 @@ impl Target {
         &self,
         request: &SiteRequest,
     ) -> Result<T, Problem> {
-        let timeout_problem = |_| lost(format!("the site {} does not answer in time", self.name));
+        let timeout_problem = |_| unreachable_problem(format!("the site {} does not answer in time", self.name));
         timeout(REQUEST_TIMEOUT, self.open(request))
             .await
             .map_err(timeout_problem)?
@@ -117,7 +117,7 @@ impl Target {
     }
 
     /// Adds the site's name to the error of a transfer, which speaks only of "source" and "target".
-    fn named(&self, prefix: &str, problem: Problem) -> Problem {
+    fn with_site_name(&self, prefix: &str, problem: Problem) -> Problem {
         let detail = problem
             .detail
             .strip_prefix(prefix)
@@ -187,7 +187,7 @@ impl EngineHost {
             self.progress().insert(transfer.task, progress);
         };
         let sent = streams::ship(&self.client_for(transfer.task), connect, transfer, report).await;
-        sent.map_err(|problem| target.named("the target", problem))
+        sent.map_err(|problem| target.with_site_name("the target", problem))
     }
 
     pub(in crate::runtime::compute) async fn fetch_from_site(
@@ -211,7 +211,7 @@ impl EngineHost {
         };
         let arrival =
             streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
-        let arrival = arrival.map_err(|problem| target.named("the source", problem))?;
+        let arrival = arrival.map_err(|problem| target.with_site_name("the source", problem))?;
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.follow_power_at_site(site).await;
         // Only a sender can measure what has limited a transfer's speed.
@@ -338,6 +338,6 @@ impl EngineHost {
         let (stream, ()) = target.open(&SiteRequest::Measure).await?;
         streams::measure(stream)
             .await
-            .map_err(|problem| target.named("the target", problem))
+            .map_err(|problem| target.with_site_name("the target", problem))
     }
 }

@@ -22,17 +22,17 @@ pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most frames of one message. A site sends an empty one each second while a server stops.
 const MAX_FRAMES: usize = 2_048;
 
-pub(super) fn lost(why: impl std::fmt::Display) -> Problem {
+pub(super) fn unreachable_problem(why: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::TargetUnreachable, why)
 }
 
 pub(super) async fn send_frame(stream: &mut RawStream, frame: Frame) -> Result<(), Problem> {
     let written = timeout(SILENCE_TIMEOUT, write_frame(stream, frame)).await;
-    written.map_err(|_| lost("it does not read"))?.map_err(lost)
+    written.map_err(|_| unreachable_problem("it does not read"))?.map_err(unreachable_problem)
 }
 
 pub(super) async fn send(stream: &mut RawStream, message: &impl Serialize) -> Result<(), Problem> {
-    for part in serde_json::to_vec(message).map_err(lost)?.chunks(MAX_BODY) {
+    for part in serde_json::to_vec(message).map_err(unreachable_problem)?.chunks(MAX_BODY) {
         send_frame(stream, Frame::Data(part.to_vec())).await?;
     }
     send_frame(stream, Frame::End).await
@@ -47,8 +47,8 @@ pub(super) async fn read<T: DeserializeOwned>(
     for _ in 0..MAX_FRAMES {
         let frame = timeout(SILENCE_TIMEOUT, read_frame(stream))
             .await
-            .map_err(|_| lost("it has fallen silent"))?;
-        match frame.map_err(lost)? {
+            .map_err(|_| unreachable_problem("it has fallen silent"))?;
+        match frame.map_err(unreachable_problem)? {
             Frame::Data(part) if json.len() + part.len() <= max_bytes => json.extend(part),
             Frame::End => {
                 let unknown = |_| {

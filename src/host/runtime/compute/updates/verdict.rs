@@ -17,11 +17,11 @@ const BOOT_LIMIT_DIVISOR: u32 = 2;
 /// The extra time for trunks and phones. Asterisk repeats a failed REGISTER after a minute.
 const PEERS_LIMIT: Duration = Duration::from_secs(60);
 
-pub(super) fn serving(answers: bool, summary: &Summary) -> ServiceBeforeUpdate {
+pub(super) fn service_state(answers: bool, summary: &Summary) -> ServiceBeforeUpdate {
     let outcomes = &summary.outcomes;
     ServiceBeforeUpdate {
         answers,
-        trunks: registered(summary, None),
+        trunks: count_registered_trunks(summary, None),
         phones: summary.known_phones.saturating_sub(summary.unreachable),
         fails: outcomes.responses.failure().is_some()
             || outcomes.registrations.failure().is_some()
@@ -30,7 +30,7 @@ pub(super) fn serving(answers: bool, summary: &Summary) -> ServiceBeforeUpdate {
 }
 
 /// Counts the registered trunks. With `since`, only registrations after that time count.
-fn registered(summary: &Summary, since: Option<Timestamp>) -> u32 {
+fn count_registered_trunks(summary: &Summary, since: Option<Timestamp>) -> u32 {
     let is_up = |trunk: &&Trunk| trunk.state == TrunkState::Registered && since <= trunk.tried_at;
     u32::try_from(summary.trunks.iter().filter(is_up).count()).unwrap_or(u32::MAX)
 }
@@ -57,7 +57,7 @@ impl Wait {
     }
 
     /// Records the reply to a health check with its time. Returns the verdict once there is one.
-    pub(super) fn see(
+    pub(super) fn record_check(
         &mut self,
         reply: HealthCheckResult,
         asked_at: Timestamp,
@@ -65,11 +65,11 @@ impl Wait {
         waited: Duration,
     ) -> Option<Result<(), String>> {
         let before = self.before;
-        let current = serving(reply == HealthCheckResult::Answered, summary);
+        let current = service_state(reply == HealthCheckResult::Answered, summary);
         self.silent_at = self
             .silent_at
             .or((reply == HealthCheckResult::Silent).then_some(asked_at));
-        let trunks = registered(summary, self.silent_at);
+        let trunks = count_registered_trunks(summary, self.silent_at);
         let peers_limit = self.check_limit + PEERS_LIMIT;
         let (reason, limit) = if before.answers && !current.answers {
             ("it fails its check".to_owned(), self.check_limit)
@@ -133,7 +133,7 @@ mod tests {
 
     /// Returns the second at which the verdict is reached, and what has not recovered.
     fn verdict(check_at: impl Fn(u64) -> (bool, Summary)) -> (u64, Option<String>) {
-        let before = serving(true, &office(Timestamp::ZERO, 10));
+        let before = service_state(true, &office(Timestamp::ZERO, 10));
         let run = CommandRun {
             exit_code: Some(0),
             output: None,
@@ -150,7 +150,7 @@ mod tests {
             };
             Some((
                 second,
-                wait.see(reply, at(second), &summary, Duration::from_secs(second))?
+                wait.record_check(reply, at(second), &summary, Duration::from_secs(second))?
                     .err(),
             ))
         };

@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const POLL_INTERVAL_DURING_MOVE: Duration = Duration::from_millis(500);
 /// The interval for removing the metrics of servers that this host has never known. The first
 /// removal waits as long, since a host that is still fetching the log does not know all servers.
-const TIDY_INTERVAL: Duration = Duration::from_secs(600);
+const PRUNE_INTERVAL: Duration = Duration::from_secs(600);
 
 pub(crate) struct HandoverTask {
     shared: Arc<HealthReports>,
@@ -34,7 +34,7 @@ pub(crate) struct HandoverTask {
     last_poll: (u64, Duration),
     /// The servers that the log had at the last poll.
     known: BTreeSet<ServerId>,
-    next_tidying: Duration,
+    next_prune: Duration,
     problem: Option<String>,
 }
 
@@ -48,7 +48,7 @@ impl BackgroundTask for HandoverTask {
         let revision = host.views().compute.revision();
         if revision != self.last_poll.0 || self.last_poll.1 <= now {
             let pause = self.poll(now).await;
-            self.tidy(now).await;
+            self.prune_metrics(now).await;
             self.last_poll = (revision, now + pause);
         }
         let next = Next::OnLogOrAfter(self.last_poll.1.saturating_sub(host.clocks.now().monotonic));
@@ -69,7 +69,7 @@ impl HandoverTask {
         let host = Arc::clone(&shared.host);
         let sensors = Arc::clone(sensors);
         let metrics = Arc::clone(metrics);
-        let next_tidying = host.clocks.now().monotonic + TIDY_INTERVAL;
+        let next_tidying = host.clocks.now().monotonic + PRUNE_INTERVAL;
         let stores = Arc::new(Stores {
             host,
             sensors,
@@ -83,7 +83,7 @@ impl HandoverTask {
             stores,
             last_poll,
             known,
-            next_tidying,
+            next_prune: next_tidying,
             problem,
         }
     }
@@ -225,7 +225,7 @@ impl HandoverTask {
         .await
     }
 
-    async fn tidy(&mut self, now: Duration) {
+    async fn prune_metrics(&mut self, now: Duration) {
         let host = &self.stores.host;
         let cluster = self.stores.host.cluster();
         let servers = {
@@ -234,14 +234,14 @@ impl HandoverTask {
             BTreeSet::from_iter(compute.servers().chain(restorable).map(|server| server.id))
         };
         let previous_servers = std::mem::replace(&mut self.known, servers.clone());
-        let is_full_prune = self.next_tidying <= now
+        let is_full_prune = self.next_prune <= now
             && cluster.leader.is_some()
             && cluster.applied == cluster.commit;
         if is_full_prune || !previous_servers.is_subset(&servers) {
-            self.next_tidying = if is_full_prune {
-                now + TIDY_INTERVAL
+            self.next_prune = if is_full_prune {
+                now + PRUNE_INTERVAL
             } else {
-                self.next_tidying
+                self.next_prune
             };
             let is_gone = move |id: &ServerId| {
                 !servers.contains(id) && (is_full_prune || previous_servers.contains(id))

@@ -7,9 +7,9 @@ use log_format::ids::HostId;
 use projections::decide::{Compute, Server};
 
 /// The time between two requests about a server that is replicated to this host.
-const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
+const REQUEST_INTERVAL: Duration = Duration::from_millis(3_900);
 /// The time between two requests about a server that is moving to this host.
-const ASK_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
+const REQUEST_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
 /// How many of the hosts that share a server's pool keep copies of its files.
 const SHARING_COPY_HOLDERS: usize = 2;
 
@@ -31,12 +31,12 @@ pub(super) fn interval(compute: &Compute, local_host: HostId, server: &Server) -
     if server.place.host == local_host {
         None
     } else if moves.any(|task| task.work.target().is_some_and(|to| to.host == local_host)) {
-        Some(ASK_INTERVAL_DURING_MOVE)
+        Some(REQUEST_INTERVAL_DURING_MOVE)
     } else {
         compute
             .recoveries(server)
             .any(|recovery| recovery.host == local_host)
-            .then_some(ASK_INTERVAL)
+            .then_some(REQUEST_INTERVAL)
     }
 }
 
@@ -50,7 +50,7 @@ pub(super) fn is_copy_holder(compute: &Compute, host: HostId, server: &Server) -
     };
     let sharing = || compute.sharing_hosts(server).map(|recovery| recovery.host);
     match interval(compute, host, server) {
-        Some(ASK_INTERVAL) if sharing().any(|host_id| host_id == host) => {
+        Some(REQUEST_INTERVAL) if sharing().any(|host_id| host_id == host) => {
             sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_COPY_HOLDERS
         }
         other => other.is_some(),

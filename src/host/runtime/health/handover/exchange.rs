@@ -27,7 +27,7 @@ const MAX_CALL_BYTES: usize = 2 << 20;
 /// The most changed histories of metrics in one response.
 const MAX_HISTORIES: usize = 4;
 /// The most bytes of all [`FilesRequest`]s in one request.
-const MAX_ASKED_BYTES: usize = 600_000;
+const MAX_REQUEST_BYTES: usize = 600_000;
 
 /// The stores of a host.
 pub(crate) struct Stores {
@@ -52,7 +52,7 @@ impl Stores {
     }
 
     /// Whether a server belongs to the requester, and this host need not keep its history.
-    fn is_needless(&self, server: ServerId, requester: HostId) -> bool {
+    fn can_drop_history(&self, server: ServerId, requester: HostId) -> bool {
         let compute = &self.host.views().compute;
         let holds_copy = |server| is_copy_holder(compute, self.host.identity.host, server);
         compute
@@ -81,7 +81,7 @@ impl Stores {
         };
         let fits = |request: &FilesRequest| {
             bytes += serde_json::to_vec(request).map_or(0, |json| json.len());
-            bytes <= MAX_ASKED_BYTES
+            bytes <= MAX_REQUEST_BYTES
         };
         file_selections
             .iter()
@@ -116,7 +116,7 @@ impl Stores {
                 (response.metrics, has_changed) = store.read(request.server).history(gaps, now);
                 response.has_changes = response.has_changes || has_changed;
                 histories += usize::from(has_changed);
-                if !has_changed && self.is_needless(request.server, requester) {
+                if !has_changed && self.can_drop_history(request.server, requester) {
                     // If this fails, the history is removed together with its server.
                     let _ = store.remove(request.server);
                 }

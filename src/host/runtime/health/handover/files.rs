@@ -15,7 +15,7 @@ const METRICS_INTERVAL: Duration = Duration::from_secs(600);
 const STOPPED_INTERVAL: Duration = Duration::from_secs(60);
 /// The first and the longest pause between requests by a server's host, while another host has not
 /// handed everything over.
-const RETRIES: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(60)];
+const RETRY_PAUSE_BOUNDS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(60)];
 /// The most servers of one request whose files are compared.
 const MAX_COMPARED: usize = 64;
 
@@ -194,6 +194,6 @@ fn pause(compute: &Compute, local_host: HostId, server: &Server, tries: u32) -> 
     match interval(compute, local_host, server) {
         Some(interval) if server.is_on => interval,
         Some(_) => STOPPED_INTERVAL,
-        None => (RETRIES[0] * 2_u32.pow(tries.clamp(1, 10) - 1)).min(RETRIES[1]),
+        None => (RETRY_PAUSE_BOUNDS[0] * 2_u32.pow(tries.clamp(1, 10) - 1)).min(RETRY_PAUSE_BOUNDS[1]),
     }
 }

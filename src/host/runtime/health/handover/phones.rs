@@ -22,12 +22,12 @@ use crate::runtime::locks::lock;
 use crate::runtime::sensing::sensor::SensorState;
 
 /// How long a server that has arrived waits for the last answer of its former host.
-const LAST_ANSWER_TAKES: Duration = Duration::from_secs(2);
+const LAST_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for a former host that is alive but may be busy. It covers the timeouts of two
 /// requests.
-const ANSWER_OF_A_BUSY_HOST_TAKES: Duration = Duration::from_secs(12);
+const BUSY_HOST_TIMEOUT: Duration = Duration::from_secs(12);
 /// How long the phone state of a removed server is kept. By then its phones have registered again.
-const REMOVED_LASTS: Duration = Duration::from_secs(3_600);
+const REMOVED_STATE_RETENTION: Duration = Duration::from_secs(3_600);
 /// The most bytes of state in one answer. With its encoding, that fits into a message.
 const MAX_ANSWER_BYTES: usize = 700_000;
 /// The most bytes of phone state that a host keeps for other hosts' servers.
@@ -55,7 +55,7 @@ pub(crate) fn export(
             let may_inherit =
                 server.place.host != host.identity.host && server.former_place.is_none();
             let inherited = if may_inherit {
-                lock(phone_states).left_to(compute, server)
+                lock(phone_states).inherited_state(compute, server)
             } else {
                 None
             };
@@ -113,7 +113,7 @@ impl PhoneStateCache {
             if server.former_place.is_some() {
                 self.kept.entry(server.id).or_default().arrived_at = arrived_at;
             } else if server.is_restored() || self.kept.contains_key(&server.id) {
-                let state = match self.left_to(compute, server) {
+                let state = match self.inherited_state(compute, server) {
                     Some(bytes) => CachedState {
                         asked_at: arrived_at,
                         bytes,
@@ -138,7 +138,7 @@ impl PhoneStateCache {
             let Some(server) = compute.server(*id) else {
                 state.arrived_at = None;
                 return !state.bytes.is_empty()
-                    && now < *state.removed_at.get_or_insert(now) + REMOVED_LASTS;
+                    && now < *state.removed_at.get_or_insert(now) + REMOVED_STATE_RETENTION;
             };
             state.removed_at = None;
             state.addresses = addresses_of(server);
@@ -151,7 +151,7 @@ impl PhoneStateCache {
     }
 
     /// Returns the newest phone state of a removed server that had one of this server's addresses.
-    fn left_to(&self, compute: &Compute, server: &Server) -> Option<Vec<u8>> {
+    fn inherited_state(&self, compute: &Compute, server: &Server) -> Option<Vec<u8>> {
         let addresses = addresses_of(server);
         let is_inheritable = |(id, state): &(&ServerId, &CachedState)| {
             !state.bytes.is_empty()
@@ -265,9 +265,9 @@ fn timeout(compute: &Compute, local_host: HostId, id: ServerId) -> Duration {
         return Duration::ZERO;
     };
     match source(compute, local_host, server) {
-        None if server.former_place.is_none() => ANSWER_OF_A_BUSY_HOST_TAKES,
+        None if server.former_place.is_none() => BUSY_HOST_TIMEOUT,
         None => Duration::ZERO,
-        Some(_) if arrival.is_some_and(|task| task.has_switched()) => ANSWER_OF_A_BUSY_HOST_TAKES,
-        Some(_) => LAST_ANSWER_TAKES,
+        Some(_) if arrival.is_some_and(|task| task.has_switched()) => BUSY_HOST_TIMEOUT,
+        Some(_) => LAST_ANSWER_TIMEOUT,
     }
 }

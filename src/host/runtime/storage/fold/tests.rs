@@ -28,7 +28,7 @@ fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
         beside(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"),
         seen
     );
-    assert!(same(&fast, &expected) && same(&slow, &expected));
+    assert!(have_same_state(&fast, &expected) && have_same_state(&slow, &expected));
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
             drop,
         )
         .expect("it is folded");
-        assert!(same(&folded, &expected), "from {model} and {views}");
+        assert!(have_same_state(&folded, &expected), "from {model} and {views}");
     }
 }
 
@@ -150,7 +150,7 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     );
 }
 
-fn same(one: &Folded, other: &Folded) -> bool {
+fn have_same_state(one: &Folded, other: &Folded) -> bool {
     projections::state_hash(&one.model, &one.views)
         == projections::state_hash(&other.model, &other.views)
 }
@@ -179,7 +179,7 @@ impl Drop for Scratch {
 fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) {
     let data = std::env::temp_dir().join(format!("palisade-fold-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&data); // It is mostly not there.
-    let mut wal = begin(&data);
+    let mut wal = create_wal(&data);
     let mut folded = Folded::default();
     let mut entries = Vec::new();
     for index in 1..=ENTRIES {
@@ -212,7 +212,7 @@ fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Fo
     (Scratch(data, Some(wal)), folded)
 }
 
-fn begin(data: &Path) -> Wal<StdDisk> {
+fn create_wal(data: &Path) -> Wal<StdDisk> {
     let identity = WalIdentity {
         cluster: ClusterId::new([7; 16]),
         host: HostId::new(1),
