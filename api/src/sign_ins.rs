@@ -79,8 +79,8 @@ impl SignInQueue {
     /// The next report. Failures come only when no other waits, so they displace none.
     pub(crate) fn next(&mut self, now: Instant) -> Option<Report> {
         let refilled_at = self.refilled_at.map_or(now, |at| at.max(now)) + FAILURE_REPORT_INTERVAL;
-        let is_due =
-            self.waiting.is_empty() && refilled_at <= now + FAILURE_REPORT_INTERVAL * PROMPT_FAILURES;
+        let is_due = self.waiting.is_empty()
+            && refilled_at <= now + FAILURE_REPORT_INTERVAL * PROMPT_FAILURES;
         if let Some(failed) = self.failures.take_if(|_| is_due) {
             self.refilled_at = Some(refilled_at);
             self.push(Caller::SYSTEM, CommandBody::RecordFailedSignIns(failed));

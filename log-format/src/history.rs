@@ -101,7 +101,9 @@ impl<D: Disk> History<D> {
         }
         drop(chapters);
         match read {
-            Ok(entries) => Ok(self.reread_erased_from_wal(&seal, &entries).unwrap_or(entries)),
+            Ok(entries) => Ok(self
+                .reread_erased_from_wal(&seal, &entries)
+                .unwrap_or(entries)),
             // The write-ahead log may get the entries of a chapter whose files have yet to be
             // fetched.
             Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => self

@@ -293,11 +293,14 @@ impl<D: Disk> Spool<D> {
                 .segments
                 .pop_front_if(|oldest| is_acknowledged(oldest, upto))
         {
-            self.recycle_segment(oldest).map_err(|source| self.poison(source))?;
+            self.recycle_segment(oldest)
+                .map_err(|source| self.poison(source))?;
             files += 1;
         }
         if self.given_before <= upto {
-            files += self.delete_unreadable_files().map_err(|source| self.poison(source))?;
+            files += self
+                .delete_unreadable_files()
+                .map_err(|source| self.poison(source))?;
         }
         if files > 0 {
             self.disk

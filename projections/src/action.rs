@@ -294,7 +294,11 @@ pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
     // The name of a server's address is a side effect of the task that created the server.
     let ends_task = events(envelope).any(|event| event.kind() == Kind::TaskEnded);
     let audited = audited.filter(|event| !ends_task || !matches!(event, Event::Settings(_)));
-    audited.min_by_key(|event| SECONDARY_KINDS.iter().position(|kind| *kind == event.kind()))
+    audited.min_by_key(|event| {
+        SECONDARY_KINDS
+            .iter()
+            .position(|kind| *kind == event.kind())
+    })
 }
 
 pub(crate) fn account(event: &Event) -> Option<&AccountEvent> {

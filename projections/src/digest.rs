@@ -362,7 +362,14 @@ mod tests {
     #[test]
     fn the_hash_is_that_of_all_bytes_however_they_are_cut() {
         let bytes: Vec<u8> = (0..=250).cycle().take(5 * BUFFER_BYTES).collect();
-        for length in [1, 7, BUFFER_BYTES - 1, BUFFER_BYTES, BUFFER_BYTES + 1, bytes.len()] {
+        for length in [
+            1,
+            7,
+            BUFFER_BYTES - 1,
+            BUFFER_BYTES,
+            BUFFER_BYTES + 1,
+            bytes.len(),
+        ] {
             let hash =
                 CanonicalHasher::of(|out| bytes.chunks(length).for_each(|piece| out.update(piece)));
             assert_eq!(

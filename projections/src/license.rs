@@ -94,7 +94,10 @@ impl LicenseFile {
     fn of_claims(claims: &Value, authority: &Ed25519KeyPair) -> Self {
         let mut line = String::new();
         for unit in claims.to_string().encode_utf16() {
-            match u8::try_from(unit).ok().filter(|byte| is_license_byte(*byte)) {
+            match u8::try_from(unit)
+                .ok()
+                .filter(|byte| is_license_byte(*byte))
+            {
                 Some(byte) => line.push(char::from(byte)),
                 None => line.push_str(&format!("\\u{unit:04x}")),
             }

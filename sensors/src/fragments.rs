@@ -131,7 +131,11 @@ impl Fragments {
     }
 
     /// Adds a fragment. Returns the packet if it is now complete.
-    pub(crate) fn add(&mut self, fragment: &Fragment<'_>, now: Timestamp) -> Option<ReassembledPacket> {
+    pub(crate) fn add(
+        &mut self,
+        fragment: &Fragment<'_>,
+        now: Timestamp,
+    ) -> Option<ReassembledPacket> {
         self.drop_oldest(|partial, _| now.since(partial.began) >= TIMEOUT);
         let Fragment {
             source,

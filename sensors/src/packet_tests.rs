@@ -356,7 +356,10 @@ fn packets_in_tunnels_are_read() {
         };
         assert_eq!(tunnel.unwrap().source, outer);
     }
-    assert_eq!(decode_with_tunnel(&four), (expected("192.0.2.1", b"hello"), None));
+    assert_eq!(
+        decode_with_tunnel(&four),
+        (expected("192.0.2.1", b"hello"), None)
+    );
 }
 
 #[test]

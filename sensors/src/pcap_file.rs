@@ -90,8 +90,8 @@ impl PcapFile {
             None => {}
         }
         // libpcap cannot seek, so it has to read all records before the unusual one.
-        let skipped =
-            (self.read_by_libpcap..self.count).try_for_each(|_| self.capture.next_packet().map(drop));
+        let skipped = (self.read_by_libpcap..self.count)
+            .try_for_each(|_| self.capture.next_packet().map(drop));
         self.read_by_libpcap = self.count;
         match skipped.and_then(|()| self.capture.next_packet()) {
             Ok(packet) => {

@@ -308,8 +308,8 @@ impl NonceEcho {
     ) {
         self.rotate(now);
         let hash = self.tag_hash(to, by, tag);
-        let is_predictable =
-            is_checksum(tag) || (origin == TagOrigin::Refused && self.record_refusal_tag(hash, by, tag));
+        let is_predictable = is_checksum(tag)
+            || (origin == TagOrigin::Refused && self.record_refusal_tag(hash, by, tag));
         self.note(
             if is_predictable {
                 TagOrigin::Predictable

@@ -125,7 +125,10 @@ fn sip_over_websocket_is_read_in_both_directions_on_any_port() {
     for port in [5_060, 8_088] {
         let mut talk = Talk::new(port);
         assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
-        assert_eq!(talk.say(Server, &[UPGRADE_RESPONSE, &[0x89, 0]].concat()), []);
+        assert_eq!(
+            talk.say(Server, &[UPGRADE_RESPONSE, &[0x89, 0]].concat()),
+            []
+        );
         let twice = [
             frame(REGISTER),
             vec![0x8a, 0x80, 1, 2, 3, 4],
@@ -186,7 +189,10 @@ fn a_refused_upgrade_is_reported_and_may_be_repeated() {
         assert_eq!(talk.say(Server, refusal.as_bytes()), [refused]);
         assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
         assert_eq!(
-            talk.say(Server, &[b"HTTP/1.1 100 Continue\r\n\r\n", UPGRADE_RESPONSE].concat()),
+            talk.say(
+                Server,
+                &[b"HTTP/1.1 100 Continue\r\n\r\n", UPGRADE_RESPONSE].concat()
+            ),
             []
         );
         assert_eq!(

@@ -36,7 +36,9 @@ impl Timeline {
                 );
                 self.last_frame_time = Some(at);
             }
-            Some(last_frame_time) if last_frame_time.since(at) > MAX_REORDERING => self.last_frame_time = Some(at),
+            Some(last_frame_time) if last_frame_time.since(at) > MAX_REORDERING => {
+                self.last_frame_time = Some(at)
+            }
             Some(_) => {}
         }
         self.now

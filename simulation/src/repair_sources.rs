@@ -49,6 +49,14 @@ impl RepairSource for Running {
             host: *host,
             reason,
         };
-        file_part(&*disk, data.as_path(), chapter, name, offset, MAX_RESPONSE_BYTES).map_err(refused)
+        file_part(
+            &*disk,
+            data.as_path(),
+            chapter,
+            name,
+            offset,
+            MAX_RESPONSE_BYTES,
+        )
+        .map_err(refused)
     }
 }

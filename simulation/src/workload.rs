@@ -327,7 +327,11 @@ impl Workload {
     }
 
     /// Drops the connections of a process that has ended, and returns their requests.
-    pub(crate) fn drop_connections(&mut self, host: HostId, process_id: ProcessId) -> Vec<Submission> {
+    pub(crate) fn drop_connections(
+        &mut self,
+        host: HostId,
+        process_id: ProcessId,
+    ) -> Vec<Submission> {
         let lost: Vec<Ticket> = self
             .asked
             .iter()

@@ -171,7 +171,11 @@ mod tests {
         let start = Instant::now();
         cache.put(NAME.to_owned(), addresses(), start);
         for number in 0..MAX_NAMES {
-            cache.put(format!("{number}.example.net"), addresses(), start + FRESH_FOR);
+            cache.put(
+                format!("{number}.example.net"),
+                addresses(),
+                start + FRESH_FOR,
+            );
         }
         assert_eq!(
             (cache.0.len(), cache.get(NAME, start + FRESH_FOR)),

@@ -58,7 +58,10 @@ fn bytes_of(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     input.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(invalid(format!("it has more than {} MiB", MAX_FILE_BYTES >> 20)));
+        return Err(invalid(format!(
+            "it has more than {} MiB",
+            MAX_FILE_BYTES >> 20
+        )));
     }
     Ok(bytes)
 }

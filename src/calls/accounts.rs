@@ -25,7 +25,8 @@ const FOLLOW_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// This many challenges or requests in a row without a follow-up are a failure.
 const MAX_WITHOUT_FOLLOW_UP: u32 = 3;
 /// How long a failure is shown after its last attempt: of a known source, and of an unknown one.
-const FAILURE_SHOWN_FOR: [Duration; 2] = [Duration::from_secs(24 * 3_600), Duration::from_secs(3_600)];
+const FAILURE_SHOWN_FOR: [Duration; 2] =
+    [Duration::from_secs(24 * 3_600), Duration::from_secs(3_600)];
 
 /// What has happened since an account last registered from an address.
 struct Attempts {

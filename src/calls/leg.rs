@@ -248,9 +248,9 @@ impl Leg {
                 let gave_up = |(_, is_request_from_peer, since): (u32, bool, Timestamp)| {
                     is_request_from_peer == is_from_peer && at.since(since) >= NO_RESPONSE
                 };
-                let cause = signal
-                    .reason
-                    .filter(|cause| FAULT_CAUSES.contains(cause) || matches!(cause, 408 | 500..600));
+                let cause = signal.reason.filter(|cause| {
+                    FAULT_CAUSES.contains(cause) || matches!(cause, 408 | 500..600)
+                });
                 let fault = if self.pending.is_some_and(gave_up) {
                     Some((CallFailureCode::NoRefresh, !is_from_peer, None))
                 } else {

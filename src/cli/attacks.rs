@@ -65,7 +65,9 @@ impl Search {
             .period
             .until
             .map(|until| until.after(Duration::from_nanos(1)));
-        parameters.extend(exclusive_until.map(|until| format!("until={}&", format_with_nanoseconds(until))));
+        parameters.extend(
+            exclusive_until.map(|until| format!("until={}&", format_with_nanoseconds(until))),
+        );
         Ok(parameters)
     }
 

@@ -159,7 +159,9 @@ impl Client {
         let request = self.request(method, path, body)?;
         let length = hyper::body::Body::size_hint(request.body()).lower();
         match send_request(self.open(None).await?, request).await {
-            Err(ClientError::Http(_)) if length > USUAL_MAX_BODY_BYTES => Err(ClientError::TooLong(length)),
+            Err(ClientError::Http(_)) if length > USUAL_MAX_BODY_BYTES => {
+                Err(ClientError::TooLong(length))
+            }
             answer => answer,
         }
     }

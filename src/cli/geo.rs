@@ -87,12 +87,19 @@ fn status(Status { format, host }: &Status) -> Result<(), Failure> {
             by,
             ..
         }) => {
-            println!("cluster: {}, chosen by {by}", describe_database(digest, built_at))
+            println!(
+                "cluster: {}, chosen by {by}",
+                describe_database(digest, built_at)
+            )
         }
         None => println!("cluster: no database chosen, so each host uses its own"),
     }
     for host in hosts.items {
-        println!("{}: {}", host.name, describe_host_database(host.geo.unwrap_or_default()));
+        println!(
+            "{}: {}",
+            host.name,
+            describe_host_database(host.geo.unwrap_or_default())
+        );
     }
     let Attribution { text, url } = &geo.attribution;
     println!("{text} ({url})");

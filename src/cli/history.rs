@@ -78,8 +78,14 @@ pub fn run(
         None => format!("of={}&routine={routine}", escaped(subject)),
     };
     let mut path = format!("/log?{filter}&only_matching=true&sort=index&per=200");
-    path.extend(period.until.map(|until| format!("&until={}", format_with_nanoseconds(until))));
-    let mut since = period.since.map_or_else(|| "1".to_owned(), format_with_nanoseconds);
+    path.extend(
+        period
+            .until
+            .map(|until| format!("&until={}", format_with_nanoseconds(until))),
+    );
+    let mut since = period
+        .since
+        .map_or_else(|| "1".to_owned(), format_with_nanoseconds);
     let mut is_empty = true;
     let mut causes = BTreeMap::new();
     loop {

@@ -80,8 +80,9 @@ fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Fail
             endpoint => endpoints.push(endpoint),
         }
     }
-    let accepts_connection =
-        |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CONNECT_TIMEOUT).is_ok();
+    let accepts_connection = |endpoint: &Endpoint| {
+        TcpStream::connect_timeout(&endpoint.address(), CONNECT_TIMEOUT).is_ok()
+    };
     let mut indexes = (0..endpoints.len())
         .cycle()
         .skip(CHOSEN.load(Ordering::Relaxed))
@@ -139,7 +140,10 @@ impl Host {
 
     /// The configuration of the host on this machine.
     pub fn load(&self) -> Result<Config, Failure> {
-        let path = self.config.as_deref().unwrap_or(Path::new(DEFAULT_CONFIG_PATH));
+        let path = self
+            .config
+            .as_deref()
+            .unwrap_or(Path::new(DEFAULT_CONFIG_PATH));
         config::load(path).map_err(Failure::from).map_err(|failure| {
             if self.config.is_some() || path.exists() {
                 return failure;

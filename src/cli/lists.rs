@@ -328,8 +328,11 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     let unreadable =
         |error: &dyn std::fmt::Display| Failure::Usage(format!("read {}: {error}", file.display()));
     let mut bytes = Vec::new();
-    let mut read_limited =
-        |source: &mut dyn Read| source.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes);
+    let mut read_limited = |source: &mut dyn Read| {
+        source
+            .take(MAX_FILE_BYTES as u64 + 1)
+            .read_to_end(&mut bytes)
+    };
     let read = if file == Path::new("-") {
         read_limited(&mut std::io::stdin())
     } else {

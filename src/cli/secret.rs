@@ -27,7 +27,10 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
             "the terminal".to_owned(),
             from_terminal(name, || first_line(io::stdin().lock())),
         ),
-        None => ("standard input".to_owned(), open_piped_input().and_then(first_line)),
+        None => (
+            "standard input".to_owned(),
+            open_piped_input().and_then(first_line),
+        ),
     };
     read.map_err(|error| Failure::Usage(format!("read the {name} from {source}: {error}")))
 }

@@ -392,7 +392,10 @@ fn text(settings: &FirewallSettings) -> Vec<String> {
         version,
     } = settings;
     let mut lines = vec![
-        format!("sip_ports: {}", join_or_none(sip_ports.iter().map(port_range))),
+        format!(
+            "sip_ports: {}",
+            join_or_none(sip_ports.iter().map(port_range))
+        ),
         format!("bad_registrations_per_minute: {bad_registrations_per_minute}"),
         format!("block_seconds: {}", join_or_none(block_seconds)),
         format!("block_threshold: {block_threshold}"),

@@ -25,7 +25,7 @@ use std::path::Path;
 use anyhow::Context;
 use api_types::cluster::Cluster;
 use config::Config;
-use config::installation::{InstallError, Installation, DEFAULT_STATE_DIR};
+use config::installation::{DEFAULT_STATE_DIR, InstallError, Installation};
 use log_format::ids::HostId;
 use serde_json::{Map, Value};
 
@@ -90,7 +90,8 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         return install(&installation, folder);
     }
     let options = &arguments.given;
-    if options.witness && (options.needs_service() || arguments::unless_none(&options.devices).is_some())
+    if options.witness
+        && (options.needs_service() || arguments::unless_none(&options.devices).is_some())
     {
         let advice = "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
         return Err(Failure::Usage(advice.to_owned()));
@@ -121,7 +122,9 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn why_no_service(arguments: &Arguments) -> Option<&'static str> {
-    if arguments.config != Path::new(DEFAULT_CONFIG_PATH) || arguments.state != Path::new(DEFAULT_STATE_DIR) {
+    if arguments.config != Path::new(DEFAULT_CONFIG_PATH)
+        || arguments.state != Path::new(DEFAULT_STATE_DIR)
+    {
         Some("the service does not use this --config or --state")
     } else if !rustix::process::geteuid().is_root() {
         Some("you are not root")
@@ -271,7 +274,8 @@ fn set_up_whole_host(
         if invited > 0 {
             outcome.set("join", cluster::invite(&host, invited)?);
         }
-        fs::remove_file(UNFINISHED_MARKER).with_context(|| format!("remove {UNFINISHED_MARKER}"))?;
+        fs::remove_file(UNFINISHED_MARKER)
+            .with_context(|| format!("remove {UNFINISHED_MARKER}"))?;
         outcome.changes.push("finished the host".to_owned());
     }
     Ok(())

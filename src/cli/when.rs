@@ -128,7 +128,10 @@ mod tests {
                 expected,
                 "{text}"
             );
-            assert_eq!(Timestamp::parse(&format_with_nanoseconds(expected[1])), Some(expected[1]));
+            assert_eq!(
+                Timestamp::parse(&format_with_nanoseconds(expected[1])),
+                Some(expected[1])
+            );
         }
         for input in ["", "3", "ago", "01/02/2026", "tomorrow"] {
             assert!(

@@ -314,7 +314,10 @@ mod tests {
     fn settings_survive_a_round_trip() {
         let settings = Settings::default();
         let sent = serde_json::to_value(request(&settings, &FirewallSettings::default())).unwrap();
-        assert_eq!(blocking_settings(&serde_json::from_value(sent).unwrap()), settings);
+        assert_eq!(
+            blocking_settings(&serde_json::from_value(sent).unwrap()),
+            settings
+        );
     }
 
     #[test]

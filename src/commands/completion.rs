@@ -165,11 +165,9 @@ fn candidates_for(program: &Command, before: &[OsString], partial_word: &str) ->
                 .map(|verb| with_description(verb, command.get_about()));
             Candidates::Words(
                 implied_verbs
-                    .chain(
-                        listed.map(|subcommand| {
-                            with_description(subcommand.get_name(), subcommand.get_about())
-                        }),
-                    )
+                    .chain(listed.map(|subcommand| {
+                        with_description(subcommand.get_name(), subcommand.get_about())
+                    }))
                     .collect(),
             )
         }
@@ -288,7 +286,8 @@ mod tests {
             ("block", "-", "--for\t"),
             ("blocks --format", "", "jsonl"),
         ] {
-            let Candidates::Words(found) = candidates_for(&program, &words(line), partial_word) else {
+            let Candidates::Words(found) = candidates_for(&program, &words(line), partial_word)
+            else {
                 panic!("{line}")
             };
             assert!(

@@ -172,7 +172,10 @@ pub(super) fn examples(command: &Command, path: &str) -> Vec<&'static str> {
         Some((line, command.find_subcommand(next).is_none()))
     });
     if command.is_subcommand_required_set() {
-        return matching.map(|(line, _)| line).take(MAX_SUBCOMMAND_EXAMPLES).collect();
+        return matching
+            .map(|(line, _)| line)
+            .take(MAX_SUBCOMMAND_EXAMPLES)
+            .collect();
     }
     matching
         .filter_map(|(line, is_own)| is_own.then_some(line))

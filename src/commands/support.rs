@@ -175,7 +175,8 @@ fn read_key(path: &Path) -> Result<(String, String), Failure> {
     }
     let key = files::public_key(&text).map_err(key_error)?;
     // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.
-    let fingerprint_output = run_program("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
+    let fingerprint_output =
+        run_program("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
     match fingerprint_output
         .as_deref()
         .map(|fingerprint_output| fingerprint_output.split_whitespace().nth(1))

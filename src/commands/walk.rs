@@ -67,7 +67,9 @@ fn every_command_takes_json_and_jsonl_in_front_of_its_name_and_behind_it() {
 fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
     let mut program = program();
     for (path, example) in first_examples(&program) {
-        for line in with_options_at_each_position(&example, &path, &["--config", "other.toml", "--yes"]) {
+        for line in
+            with_options_at_each_position(&example, &path, &["--config", "other.toml", "--yes"])
+        {
             let (reached, matches) = parse(&mut program, &line);
             let innermost = path.split(' ').fold(&matches, |parent_matches, name| {
                 parent_matches.subcommand_matches(name).unwrap()
@@ -197,7 +199,11 @@ fn first_examples(program: &Command) -> Vec<(String, Vec<OsString>)> {
 
 /// The variants of an example with the options in each position: in front, between the names, and
 /// at the end.
-fn with_options_at_each_position(example: &[OsString], path: &str, options: &[&str]) -> Vec<Vec<OsString>> {
+fn with_options_at_each_position(
+    example: &[OsString],
+    path: &str,
+    options: &[&str],
+) -> Vec<Vec<OsString>> {
     let mut options = Vec::from_iter(options.iter().map(OsString::from));
     // `recover` needs to be told its host.
     if path == "recover" && options[0] != "--config" {

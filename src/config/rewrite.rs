@@ -98,7 +98,10 @@ pub fn for_another_cluster(
         ("cluster.ca_key", ca_key.as_ref()),
     ] {
         let Some(path) = path else { continue };
-        changes.push((path.span(), quoted(&append_mark(name, path.get_ref(), mark)?)));
+        changes.push((
+            path.span(),
+            quoted(&append_mark(name, path.get_ref(), mark)?),
+        ));
     }
     if ca_key.is_none() {
         let end = key.span().end;

@@ -67,7 +67,10 @@ impl FormerNic {
             };
             // Any other interface with a custom name may be a tunnel, so it does not count as a
             // NIC.
-            let is_nic = nics.is_empty() || PHYSICAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+            let is_nic = nics.is_empty()
+                || PHYSICAL_PREFIXES
+                    .iter()
+                    .any(|prefix| name.starts_with(prefix));
             if is_nic
                 && nics.len() < ServerSpec::MAX_NICS
                 && nics.iter().all(|nic| nic.name != name)
@@ -91,7 +94,9 @@ fn is_usable(name: &str) -> bool {
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
         && !RESERVED_NAMES.contains(&name)
-        && !VIRTUAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        && !VIRTUAL_PREFIXES
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
 }
 
 /// The former names that NICs keep, by NIC number. They are fixed for one run of the container.

@@ -38,7 +38,8 @@ impl WatchdogFeeder {
     pub fn start() -> io::Result<Self> {
         let watchdog_feeder = Self::default();
         let [limit, pid] = ["WATCHDOG_USEC", "WATCHDOG_PID"].map(|name| std::env::var(name).ok());
-        if let Some(interval) = ping_interval(limit.as_deref(), pid.as_deref(), std::process::id()) {
+        if let Some(interval) = ping_interval(limit.as_deref(), pid.as_deref(), std::process::id())
+        {
             let state = Arc::downgrade(&watchdog_feeder.0);
             thread::Builder::new()
                 .name("pulse".to_owned())

@@ -117,7 +117,9 @@ impl World {
         let remaining: Vec<SpoolItem> = self
             .spool
             .iter()
-            .filter(|record| from <= record.sequence && !skip.contains(&sequence_within_start(record.sequence)))
+            .filter(|record| {
+                from <= record.sequence && !skip.contains(&sequence_within_start(record.sequence))
+            })
             .cloned()
             .map(SpoolItem::Record)
             .collect();
@@ -259,7 +261,11 @@ fn a_gap_in_the_spool_is_said_in_its_place() {
     let lost: Vec<(u64, u64, u64)> = sent
         .iter()
         .filter_map(|(_, command)| match &command.body {
-            CommandBody::DropSpool(gap) => Some((sequence_within_start(gap.from), sequence_within_start(gap.to), gap.count)),
+            CommandBody::DropSpool(gap) => Some((
+                sequence_within_start(gap.from),
+                sequence_within_start(gap.to),
+                gap.count,
+            )),
             _ => None,
         })
         .collect();

@@ -281,7 +281,11 @@ impl Peers {
                     last_heard: now.wall.before(silence),
                 });
             }
-            if !is_active && !has_vanished && silence < RECOVERY_WINDOW && peer.pings >= RECOVERY_PINGS {
+            if !is_active
+                && !has_vanished
+                && silence < RECOVERY_WINDOW
+                && peer.pings >= RECOVERY_PINGS
+            {
                 due.push(CommandBody::MarkHostActive { host });
             }
         }

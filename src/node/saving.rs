@@ -92,7 +92,11 @@ impl Node {
 
     /// Refuses to remove a host while the others still fetch old chapters from it. A host that does
     /// not answer provides none, and may be removed.
-    pub(super) fn refuse_removal_of_chapter_source(&self, body: &CommandBody, now: Now) -> Option<Outcome> {
+    pub(super) fn refuse_removal_of_chapter_source(
+        &self,
+        body: &CommandBody,
+        now: Now,
+    ) -> Option<Outcome> {
         let CommandBody::RemoveHost { host } = *body else {
             return None;
         };

@@ -22,7 +22,7 @@ use log_format::wal::LogEntry;
 use projections::projection::{Folded, Part};
 use projections::saved::{FORM, Forgotten};
 
-pub use self::start::{Origin, promote_past_state, newest_of_the_past, restore};
+pub use self::start::{Origin, newest_of_the_past, promote_past_state, restore};
 pub use self::tidy::{Rewrite, tidy};
 pub use self::verify::{Verified, verify};
 use crate::seal::fetch;

@@ -161,7 +161,9 @@ impl Node {
         ) {
             // Only new events go through `gate`: a command that is already in the log needs no disk
             // space.
-            Ok(Decision::Events(events)) if !events.is_empty() => self.check_as_leader(command, events, now),
+            Ok(Decision::Events(events)) if !events.is_empty() => {
+                self.check_as_leader(command, events, now)
+            }
             decided => decided.map_err(|rejection| Outcome::Rejected((&rejection).into())),
         };
         match decision {
@@ -181,7 +183,12 @@ impl Node {
     }
 
     /// Applies the leader's own checks to events that the rules have accepted.
-    fn check_as_leader(&self, command: &Command, events: Vec<Event>, now: Now) -> Result<Decision, Outcome> {
+    fn check_as_leader(
+        &self,
+        command: &Command,
+        events: Vec<Event>,
+        now: Now,
+    ) -> Result<Decision, Outcome> {
         match (self.peers.disk(), command.body.priority()) {
             (DiskState::Ample, _) | (DiskState::Low, CommandPriority::Necessary) => {}
             // The observation waits in the spool of the host that saw it, whose size is limited.

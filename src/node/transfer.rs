@@ -73,7 +73,12 @@ impl Node {
 
     /// Starts a transfer that no user has requested, because this leader must step down. Returns
     /// false if another transfer is in progress.
-    pub(super) fn start_transfer(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) -> bool {
+    pub(super) fn start_transfer(
+        &mut self,
+        to: HostId,
+        now: Now,
+        outputs: &mut Vec<Output>,
+    ) -> bool {
         if self.transfer.is_some() {
             return false;
         }

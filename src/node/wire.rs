@@ -30,8 +30,8 @@ use super::Outcome;
 pub use join::{JoinAnswer, JoinDetails};
 pub use ping::Ping;
 pub use selftest::{
-    MAX_SYSTEMS_PER_QUESTION, MAX_REPORTED, Question, SystemAnswer, TestRequest, decode_answers, decode_report,
-    encode_answers, encode_report,
+    MAX_REPORTED, MAX_SYSTEMS_PER_QUESTION, Question, SystemAnswer, TestRequest, decode_answers,
+    decode_report, encode_answers, encode_report,
 };
 pub use warnings::{Warning, decode_warnings, encode_warnings};
 

@@ -127,7 +127,9 @@ pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
         return assigned(digits)?.region.country;
     }
     let country = assigned(&own_number)?.region.country;
-    let called = normalise_dialled(dialled).strip_prefix('+').and_then(assigned)?;
+    let called = normalise_dialled(dialled)
+        .strip_prefix('+')
+        .and_then(assigned)?;
     if called.region.country == country {
         country
     } else {

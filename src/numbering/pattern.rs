@@ -45,7 +45,11 @@ impl Pattern {
 
     /// Runs the automaton over these digits, and passes its state to `judge`. Returns false if no
     /// match begins with them.
-    fn run_over(&self, digits: &str, judge: impl Fn(&DFA, &mut Cache, LazyStateID) -> bool) -> bool {
+    fn run_over(
+        &self,
+        digits: &str,
+        judge: impl Fn(&DFA, &mut Cache, LazyStateID) -> bool,
+    ) -> bool {
         let Some((automaton, cache)) = &self.0 else {
             return false;
         };

@@ -45,7 +45,8 @@ impl Plan {
         let first_numbers =
             Vec::from_iter(at_known_starts.into_iter().filter(|(at, _)| *at == start));
         let foreign = self.likeliest(&text, &first_numbers, &later_numbers);
-        let may_be_prefixed = |candidate: &&NumberAt| self.may_be_prefixed(&text, candidate, foreign);
+        let may_be_prefixed =
+            |candidate: &&NumberAt| self.may_be_prefixed(&text, candidate, foreign);
         let guesses = Vec::from_iter(later_numbers.iter().filter(may_be_prefixed));
         let guess = guesses
             .iter()

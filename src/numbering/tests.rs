@@ -113,9 +113,17 @@ fn the_reading_and_the_prefixes_agree() {
         ("002345252612345678", "+252 SO"),
         ("002345112", ""),
     ];
-    expect_agreement(&plan_with_trunk_prefix("DE", "002345", true), HOME_ONLY, &prefixed);
+    expect_agreement(
+        &plan_with_trunk_prefix("DE", "002345", true),
+        HOME_ONLY,
+        &prefixed,
+    );
     let escaped = [("77%230025290123401", "+252 SO"), ("77#0305550199", "")];
-    expect_agreement(&plan_with_trunk_prefix("DE", "77#", false), HOME_ONLY, &escaped);
+    expect_agreement(
+        &plan_with_trunk_prefix("DE", "77#", false),
+        HOME_ONLY,
+        &escaped,
+    );
 }
 
 #[test]

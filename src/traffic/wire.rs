@@ -30,7 +30,9 @@ pub(super) fn validity(message: &Message<'_>) -> Duration {
         .find_map(|header| expires_parameter(&text(Some(header.value))));
     parameter
         .or(message.expires())
-        .map_or(DEFAULT_VALIDITY, |seconds| Duration::from_secs(seconds.into()))
+        .map_or(DEFAULT_VALIDITY, |seconds| {
+            Duration::from_secs(seconds.into())
+        })
 }
 
 fn expires_parameter(contact: &str) -> Option<u32> {

@@ -253,12 +253,17 @@ fn play(path: &Path) -> Vec<Value> {
         "{summary}"
     );
     assert!(
-        SUMMARY_FIELDS.iter().all(|field| summary.get(field).is_some()),
+        SUMMARY_FIELDS
+            .iter()
+            .all(|field| summary.get(field).is_some()),
         "{summary}"
     );
     for attack in &attacks {
         assert!(
-            attack["type"] == "attack" && ATTACK_FIELDS.iter().all(|field| attack.get(field).is_some()),
+            attack["type"] == "attack"
+                && ATTACK_FIELDS
+                    .iter()
+                    .all(|field| attack.get(field).is_some()),
             "{attack}"
         );
     }

@@ -107,9 +107,15 @@ fn a_log_that_is_a_day_ahead_is_named_at_every_start() {
         });
     }
     wait_until("the status says so", || {
-        cluster.output_text(0, &["cluster", "status"]).contains(warning)
+        cluster
+            .output_text(0, &["cluster", "status"])
+            .contains(warning)
     });
-    assert!(cluster.output_text(0, &["doctor"]).contains("limited  clock"));
+    assert!(
+        cluster
+            .output_text(0, &["doctor"])
+            .contains("limited  clock")
+    );
     wait_until("the log says so", || {
         cluster.dump(0).contains("LogRanAhead")
     });

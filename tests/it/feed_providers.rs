@@ -40,7 +40,9 @@ fn a_provider_gets_its_key_and_its_pause() {
         cluster.output_text(0, &["feeds", "add", name, &url, "--lasts", "60s"])
     };
     let shows = |cluster: &Cluster, part: &str| {
-        wait_until(part, || cluster.output_text(0, &["feeds", "list"]).contains(part))
+        wait_until(part, || {
+            cluster.output_text(0, &["feeds", "list"]).contains(part)
+        })
     };
 
     add(

@@ -198,7 +198,9 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     assert!(text(&sound.stderr).contains("not damaged"), "{sound:?}");
     flip_the_last_block(cluster.data(0));
     cluster.restart(0);
-    wait_until("the host refuses to start", || cluster.exit_status(0).is_some());
+    wait_until("the host refuses to start", || {
+        cluster.exit_status(0).is_some()
+    });
     let cut = recover(&cluster, &["--accept-tail-loss"]);
     assert!(cut.status.success(), "{cut:?}");
     assert!(text(&cut.stdout).contains("lost: entries "), "{cut:?}");

@@ -184,7 +184,10 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     let (mut cluster, _systems) = start();
     let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(
-        code == Some(0) && SYSTEMS.iter().all(|system| line_contains(&output, system, "passed")),
+        code == Some(0)
+            && SYSTEMS
+                .iter()
+                .all(|system| line_contains(&output, system, "passed")),
         "{code:?} {output}"
     );
     let (code, output) = selftest(
@@ -295,7 +298,8 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     });
     wait_until("the host is connected again", || cluster.is_whole());
     let (code, output) = selftest(&cluster, DemoNamespace::Host1, &[]);
-    let is_open = line_contains(&output, SYSTEMS[0], "NOT protected") && output.contains("firewall.devices");
+    let is_open =
+        line_contains(&output, SYSTEMS[0], "NOT protected") && output.contains("firewall.devices");
     assert!(code == Some(1) && is_open, "{output}");
 
     deny_new_address(&cluster, "10.77.0.122");
@@ -404,7 +408,8 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
     });
     let doctor = output_of_command(DemoNamespace::Host1, "doctor");
     assert!(
-        line_contains(&doctor, "limited  tls", tls) && line_contains(&doctor, "limited  ports", port),
+        line_contains(&doctor, "limited  tls", tls)
+            && line_contains(&doctor, "limited  ports", port),
         "{doctor}"
     );
     assert!(

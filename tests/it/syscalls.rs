@@ -124,8 +124,8 @@ fn all_points() -> Vec<FaultPoint> {
 }
 
 fn chosen(points: Vec<FaultPoint>) -> Vec<FaultPoint> {
-    let wanted =
-        std::env::var("PALISADE_FAULT_POINTS").map_or(DEFAULT_POINTS, |wanted| wanted.parse().unwrap());
+    let wanted = std::env::var("PALISADE_FAULT_POINTS")
+        .map_or(DEFAULT_POINTS, |wanted| wanted.parse().unwrap());
     let step = (points.len() / wanted.clamp(1, points.len())).max(1);
     points.into_iter().step_by(step).collect()
 }

@@ -206,7 +206,10 @@ mod tests {
         }
         assert_eq!(back_off.admit(address(200), start), Err(REFILL_INTERVAL));
         assert_eq!(back_off.admit(IpAddr::from([127, 0, 0, 1]), start), Ok(()));
-        assert_eq!(back_off.admit(address(200), start + REFILL_INTERVAL), Ok(()));
+        assert_eq!(
+            back_off.admit(address(200), start + REFILL_INTERVAL),
+            Ok(())
+        );
     }
 
     #[test]

@@ -22,8 +22,9 @@ pub(crate) fn restrictions(
         .seconds
         .filter(|seconds| !(1..=MAX_LIFETIME_SECONDS).contains(seconds))
     {
-        let advice =
-            format!("{seconds} is not between 1 and {MAX_LIFETIME_SECONDS}; leave it out for no end");
+        let advice = format!(
+            "{seconds} is not between 1 and {MAX_LIFETIME_SECONDS}; leave it out for no end"
+        );
         return Err(ApiError::invalid_field("seconds", advice));
     }
     Ok(TokenRestrictions {

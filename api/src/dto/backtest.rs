@@ -60,7 +60,11 @@ pub(crate) fn backtested(
                 .filter(|(registered, _)| *registered == Some(true))
                 .count()
         }),
-        items: sources.iter().take(MAX_LISTED_SOURCES).map(source).collect(),
+        items: sources
+            .iter()
+            .take(MAX_LISTED_SOURCES)
+            .map(source)
+            .collect(),
     }
 }
 

@@ -226,7 +226,12 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let count = move |context: &ReadContext| count(context, as_of);
     let cache_key = as_of.to_string();
     let counts = context
-        .search_for(COUNT_CACHE_LIFETIME, |app| &app.searches.countries, cache_key, count)
+        .search_for(
+            COUNT_CACHE_LIFETIME,
+            |app| &app.searches.countries,
+            cache_key,
+            count,
+        )
         .await?;
     let now = context.now();
     let rows = counts.to_vec();

@@ -189,7 +189,11 @@ fn begin_note(
             .iter()
             .copied()
             .take_while(|byte| !b"/ ".contains(byte));
-        let client = Text::new(&product_name.take(MAX_CLIENT_NAME_BYTES).collect::<Vec<u8>>());
+        let client = Text::new(
+            &product_name
+                .take(MAX_CLIENT_NAME_BYTES)
+                .collect::<Vec<u8>>(),
+        );
         app.audit_queue().note_use(TokenUse {
             token,
             at,

@@ -200,7 +200,8 @@ async fn a_client_that_resumes_gets_every_message_once() {
 }
 
 async fn read_from(host: &Host, id: &str, count: usize) -> Vec<Message> {
-    let mut reader = Reader::open(&host.local().with("last-event-id", id), EVENT_TOPICS_QUERY).await;
+    let mut reader =
+        Reader::open(&host.local().with("last-event-id", id), EVENT_TOPICS_QUERY).await;
     reader.expect("hello").await;
     let mut messages = Vec::new();
     while messages.len() < count {
@@ -235,7 +236,8 @@ async fn an_unknown_id_leads_to_a_resync() {
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     host.world.forget_log();
     for id in [seen.to_string(), "999999".to_owned(), "abc".to_owned()] {
-        let mut reader = Reader::open(&host.local().with("last-event-id", &id), EVENT_TOPICS_QUERY).await;
+        let mut reader =
+            Reader::open(&host.local().with("last-event-id", &id), EVENT_TOPICS_QUERY).await;
         reader.expect("hello").await;
         let resync = reader.expect("resync").await;
         let applied = host.world.applied().get();

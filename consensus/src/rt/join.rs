@@ -463,7 +463,8 @@ pub(super) fn check_join(
 /// Returns the public key of a renewal request, if the sender has proved that it owns the key.
 pub(super) fn check_renewal(request: peer::Renew, exporter: &[u8; 32]) -> Option<Bytes> {
     let text = text(exporter, &[&request.public_key]);
-    proves_key_ownership(&request.public_key, &text, &request.key_signature).then_some(request.public_key)
+    proves_key_ownership(&request.public_key, &text, &request.key_signature)
+        .then_some(request.public_key)
 }
 
 fn proves_key_ownership(public_key: &[u8], text: &[u8], signature: &[u8]) -> bool {

@@ -251,7 +251,10 @@ mod tests {
         ];
         for (input, expected) in valid_cases {
             assert_eq!(
-                input.parse::<HealthCheckSetting>().unwrap().to_unmasked_string(),
+                input
+                    .parse::<HealthCheckSetting>()
+                    .unwrap()
+                    .to_unmasked_string(),
                 expected
             );
         }

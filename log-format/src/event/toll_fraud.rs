@@ -57,8 +57,13 @@ impl Toll {
     /// The first few of these destinations, as part of a sentence.
     pub fn describe(destinations: &[Self]) -> String {
         const MAX_LISTED: usize = 4;
-        let names =
-            Vec::from_iter(destinations.iter().take(MAX_LISTED).map(ToString::to_string)).join(", ");
+        let names = Vec::from_iter(
+            destinations
+                .iter()
+                .take(MAX_LISTED)
+                .map(ToString::to_string),
+        )
+        .join(", ");
         if destinations.len() <= MAX_LISTED {
             names
         } else {

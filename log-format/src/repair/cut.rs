@@ -156,8 +156,11 @@ fn cut_tail<D: Disk>(
     let file = disk.create(&copy)?;
     let mut offset = tail.offset;
     while offset < end {
-        let mut chunk =
-            vec![0; usize::try_from(end.saturating_sub(offset).min(CHUNK_BYTES)).unwrap_or(wal::BLOCK)];
+        let mut chunk = vec![
+            0;
+            usize::try_from(end.saturating_sub(offset).min(CHUNK_BYTES))
+                .unwrap_or(wal::BLOCK)
+        ];
         tail.file.read_at(offset, &mut chunk)?;
         file.write_at(offset.saturating_sub(tail.offset), &chunk)?;
         offset = offset.saturating_add(chunk.len() as u64);

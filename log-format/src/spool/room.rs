@@ -32,7 +32,8 @@ impl<D: Disk> Spool<D> {
                 });
             };
             if segment_index + 1 == self.segments.len() {
-                self.mark_end().map_err(|source| self.handle_write_error(source))?;
+                self.mark_end()
+                    .map_err(|source| self.handle_write_error(source))?;
             }
             dropped.extend(self.drop_observations(segment_index)?);
         }
@@ -57,7 +58,8 @@ impl<D: Disk> Spool<D> {
         let Some(segment) = self.segments.get(segment_index) else {
             return Ok(Vec::new());
         };
-        let (actions, observations) = split_by_priority(segment).map_err(|source| self.poison(source))?;
+        let (actions, observations) =
+            split_by_priority(segment).map_err(|source| self.poison(source))?;
         #[cfg(bug = "spool_drops_actions")]
         let actions = if crate::planted::is_on("spool_drops_actions") {
             Vec::new()
@@ -155,7 +157,9 @@ impl<D: Disk> Spool<D> {
 }
 
 /// Splits a file's records into actions and observations.
-fn split_by_priority<F: DiskFile>(segment: &Segment<F>) -> Result<(Vec<Numbered>, Vec<Numbered>), DiskError> {
+fn split_by_priority<F: DiskFile>(
+    segment: &Segment<F>,
+) -> Result<(Vec<Numbered>, Vec<Numbered>), DiskError> {
     let mut actions = Vec::new();
     let mut observations = Vec::new();
     let mut scan = SegmentScan::new(Arc::clone(&segment.file), &segment.header)?;

@@ -173,7 +173,10 @@ impl FileHeader {
     }
 
     /// Nonce and time of a block with this many members, whose checksum may be wrong.
-    pub(crate) fn unchecked_nonce_and_time(block: &[u8], conf_state: &ConfState) -> Option<(u64, Timestamp)> {
+    pub(crate) fn unchecked_nonce_and_time(
+        block: &[u8],
+        conf_state: &ConfState,
+    ) -> Option<(u64, Timestamp)> {
         let mut fields = Fields::new(block.get(NONCE_AT..)?);
         let nonce = fields.u64()?;
         let created_at = Self::length(conf_state).checked_sub(CREATED_AT_BEFORE_END)?;

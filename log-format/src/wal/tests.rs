@@ -199,7 +199,9 @@ pub(super) fn setup(first_nonce: u64) -> WalSetup {
             host: HostId::new(1),
             incarnation: Incarnation::new(1),
         },
-        options: WalOptions { file_bytes: SMALL_FILE_BYTES },
+        options: WalOptions {
+            file_bytes: SMALL_FILE_BYTES,
+        },
         stamps: Box::new(move || {
             nonce += 1;
             FileStamp {

@@ -284,7 +284,9 @@ impl<F: DiskFile> Walk<F> {
         contents: Result<Contents<'_>, super::ContentError>,
     ) -> bool {
         let contents = match contents {
-            Ok(contents) if contents.entries.is_empty() || self.index.was_appendable(header.first) => {
+            Ok(contents)
+                if contents.entries.is_empty() || self.index.was_appendable(header.first) =>
+            {
                 contents
             }
             Ok(_) => {

@@ -282,7 +282,10 @@ fn a_chapter_erased_on_every_host_is_installed_without_its_attack_data() {
         stage(&new, &peer, part);
     }
     chapter::install(&new, data(), &seal, None).unwrap();
-    assert_eq!(read_entries(&new, &seal).unwrap(), read_entries(&peer, &seal).unwrap());
+    assert_eq!(
+        read_entries(&new, &seal).unwrap(),
+        read_entries(&peer, &seal).unwrap()
+    );
     chapter::verify(&new, data(), &seal).unwrap();
 }
 

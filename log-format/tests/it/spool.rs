@@ -176,7 +176,10 @@ fn actions_alone_may_fill_a_spool_and_then_nothing_is_written() {
     let expected = "the spool holds 98304 bytes of reports that lead to blocks, which are never dropped; the limit is 98304";
     assert_eq!(error.to_string(), expected);
     assert_eq!(spool.last().get(), sequence - 1);
-    assert_eq!(kept_sequences(&items(&spool, 1)), (1..sequence).collect::<Vec<_>>());
+    assert_eq!(
+        kept_sequences(&items(&spool, 1)),
+        (1..sequence).collect::<Vec<_>>()
+    );
     spool.acknowledge(OriginSequence::new(1)).unwrap();
     spool.append(&[record(sequence, 5_000, true)]).unwrap();
     drop(spool);

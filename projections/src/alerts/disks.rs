@@ -43,7 +43,11 @@ pub(super) fn find(
     }
 }
 
-fn alert_for_flaw(hosting: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
+fn alert_for_flaw(
+    hosting: Hosting<'_>,
+    PoolRef { host, pool }: &PoolRef,
+    flaw: &PoolFlaw,
+) -> Alert {
     let target = AlertTarget::pool(*host, pool);
     let host = hosting.host_name(*host);
     let alert = |kind, text: String, remedy: String| {

@@ -19,7 +19,10 @@ const MAX_SYSTEMS: usize = 256;
 const AFTERWARDS: &str = "change the password or close the hole, and tell the carrier";
 
 /// The sensors' notes about toll fraud from the last day, the newest first.
-fn recent_fraud_notes(views: &ReadModels, now: Timestamp) -> impl Iterator<Item = (Timestamp, &NoteObserved)> {
+fn recent_fraud_notes(
+    views: &ReadModels,
+    now: Timestamp,
+) -> impl Iterator<Item = (Timestamp, &NoteObserved)> {
     let recent = views
         .notes
         .newest_first(now)
@@ -36,7 +39,8 @@ pub fn is_fraud_source(
     system: &[IpAddr],
     now: Timestamp,
 ) -> bool {
-    recent_fraud_notes(views, now).any(|(_, note)| note.source == source && system.contains(&note.victim))
+    recent_fraud_notes(views, now)
+        .any(|(_, note)| note.source == source && system.contains(&note.victim))
 }
 
 /// A sentence on the origin of the calls, to append to an open alert about toll fraud.
@@ -89,7 +93,8 @@ fn subject<'a>(
 pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     let mut victims = BTreeSet::new();
     let mut alerts = BTreeMap::new();
-    let newest = recent_fraud_notes(hosting.views, hosting.now).filter(|(_, note)| victims.insert(note.victim));
+    let newest = recent_fraud_notes(hosting.views, hosting.now)
+        .filter(|(_, note)| victims.insert(note.victim));
     for (at, note) in newest.take(MAX_SYSTEMS) {
         let (target, server) = subject(hosting, at, note);
         let name = target.name();

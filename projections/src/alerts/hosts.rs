@@ -26,7 +26,9 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         if let Some(HostState::Inactive { last_heard }) =
             hosting.views.hosts.get(host.id).map(|row| row.state)
         {
-            findings.found.push(host_down_alert(hosting, host, last_heard));
+            findings
+                .found
+                .push(host_down_alert(hosting, host, last_heard));
         }
         findings
             .found
@@ -71,10 +73,12 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         if !is_witness {
             findings.found.extend(troubles.into_iter().flatten());
         }
+        findings.found.extend(
+            self_test_alerts(&target, host, hosting.now).filter(|alert| !has_sensor_alert(alert)),
+        );
         findings
             .found
-            .extend(self_test_alerts(&target, host, hosting.now).filter(|alert| !has_sensor_alert(alert)));
-        findings.found.extend(engines_down_alert(hosting, &target, host.id));
+            .extend(engines_down_alert(hosting, &target, host.id));
         disk(&target, status, findings);
     }
 }
@@ -313,7 +317,11 @@ fn countries(target: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Al
 
 /// One alert for the systems that a host does not protect, and one for the systems without a recent
 /// passed self-test.
-fn self_test_alerts(target: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
+fn self_test_alerts(
+    target: &AlertTarget,
+    host: &HostView,
+    now: Timestamp,
+) -> impl Iterator<Item = Alert> {
     let mut unprotected = Vec::new();
     let mut untested = Vec::new();
     for (system, test) in &host.tests {

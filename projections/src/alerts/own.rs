@@ -179,9 +179,11 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
             host: this_host,
             pool: liveness.pool.clone(),
         };
-        findings
-            .found
-            .extend(liveness.fault.map(|fault| pool_fault_alert(hosting, &place, fault)));
+        findings.found.extend(
+            liveness
+                .fault
+                .map(|fault| pool_fault_alert(hosting, &place, fault)),
+        );
         disks::find(hosting, &place, liveness, &mut findings);
     }
     for server_facts in &facts.servers {

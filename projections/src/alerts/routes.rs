@@ -184,7 +184,12 @@ fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
 
 /// Both ends see a tunnel fail, and one alert is enough.
 fn tunnel(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
-    let rank = |host_id: HostId| (hosting.compute.unreachable_tunnel_peers(host_id).count(), host_id);
+    let rank = |host_id: HostId| {
+        (
+            hosting.compute.unreachable_tunnel_peers(host_id).count(),
+            host_id,
+        )
+    };
     let is_reported_by_peer = |peer: HostId| {
         rank(host) < rank(peer)
             && hosting

@@ -279,7 +279,12 @@ impl Model {
     }
 
     /// All rules about an address, and about one of its ports if `port` is set.
-    pub fn address_rules(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
+    pub fn address_rules(
+        &self,
+        address: IpAddr,
+        port: Option<u16>,
+        now: Timestamp,
+    ) -> AddressRules {
         let address = canonical(address);
         let owner = self.hosts.owner(address).map(NeverBlocked::Host);
         #[cfg(bug = "untouchable_blocked")]

@@ -122,8 +122,8 @@ impl Pages {
         let mut is_too_long = false;
         let summary = lists::read(file, wanted, &mut |line, found| {
             let FeedEntries { v4, v6, networks } = &self.named;
-            is_too_long |=
-                networks.len() > MAX_NETWORKS_BEFORE_DEDUP || v4.len() + v6.len() > MAX_NETWORKS_BEFORE_DEDUP * 4;
+            is_too_long |= networks.len() > MAX_NETWORKS_BEFORE_DEDUP
+                || v4.len() + v6.len() > MAX_NETWORKS_BEFORE_DEDUP * 4;
             match found {
                 _ if is_too_long => {}
                 Ok(entry) if has_ended(&entry, now) => self.leave_out(line, None, "it has ended"),

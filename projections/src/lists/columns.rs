@@ -66,7 +66,11 @@ impl Role {
             .chars()
             .filter(|c| c.is_alphanumeric())
             .collect();
-        let name_matches = |patterns: &str| patterns.split(' ').any(|pattern| matches_pattern(&name, pattern));
+        let name_matches = |patterns: &str| {
+            patterns
+                .split(' ')
+                .any(|pattern| matches_pattern(&name, pattern))
+        };
         let by_name = |roles: &[(&str, Self)]| {
             roles
                 .iter()

@@ -38,7 +38,14 @@ pub(super) fn text(file: &[u8]) -> Result<Decoded<'_>, Unreadable> {
     }
     let mut decoded = user_text::decode(file);
     let is_binary = |character: &char| matches!(character, '\u{1}'..='\u{8}' | '\u{e}'..='\u{19}');
-    if decoded.text.chars().take(BINARY_PROBE_CHARACTERS).filter(is_binary).count() > BINARY_PROBE_CHARACTERS / 32 {
+    if decoded
+        .text
+        .chars()
+        .take(BINARY_PROBE_CHARACTERS)
+        .filter(is_binary)
+        .count()
+        > BINARY_PROBE_CHARACTERS / 32
+    {
         return Err(Unreadable::NotText(
             "not text; save the list as text, CSV or JSON, in UTF-8",
         ));

@@ -154,7 +154,10 @@ impl Reader<'_, '_> {
         if !object.members().any(is_list) && self.record(object, facts)? {
             return Ok(());
         }
-        for (name, value) in object.members().filter(|(name, _)| !is_among(name, METADATA_KEYS)) {
+        for (name, value) in object
+            .members()
+            .filter(|(name, _)| !is_among(name, METADATA_KEYS))
+        {
             if let Some(range) = AddressRange::parse(&name) {
                 let verdict = value
                     .text()

@@ -268,7 +268,9 @@ impl<'a> Line<'a> {
         }
         match (self.second, AddressRange::new(first, second)) {
             (SecondColumn::Last, pair) => Ok((pair.ok_or(Skip::NoRange)?, next)),
-            (SecondColumn::Entry, _) if third.is_empty() || AddressRange::parse(third).is_some() => {
+            (SecondColumn::Entry, _)
+                if third.is_empty() || AddressRange::parse(third).is_some() =>
+            {
                 Ok((range, self.word))
             }
             (_, Some(pair)) if pair.is_aligned() => Ok((pair, next)),

@@ -83,7 +83,11 @@ pub(super) fn recognise(text: &str, may_be_aligned: bool) -> Result<Option<Table
 
 /// Columns below PowerShell's dashes, below names that are two spaces apart, or between spaces.
 fn aligned_cuts(text: &str) -> Vec<Cut> {
-    let lines = || text.lines().take(MAX_HEADER_ROW).map(|line| head(line, 1_024));
+    let lines = || {
+        text.lines()
+            .take(MAX_HEADER_ROW)
+            .map(|line| head(line, 1_024))
+    };
     let dashes = lines()
         .find(|line| is_rule(line) && line.contains("- "))
         .map(|line| Cut::below(line, " "));

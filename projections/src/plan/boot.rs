@@ -66,7 +66,12 @@ impl Boot {
         });
     }
 
-    pub(super) fn record_site_answer(&mut self, site: &str, taken_over: Vec<ServerId>, now: Duration) {
+    pub(super) fn record_site_answer(
+        &mut self,
+        site: &str,
+        taken_over: Vec<ServerId>,
+        now: Duration,
+    ) {
         if let Some(query) = self.sites.as_mut().and_then(|sites| sites.get_mut(site)) {
             *query = SiteQuery::Answered(now, taken_over);
         }

@@ -245,6 +245,9 @@ mod tests {
             range(15_060, 15_060),
         ];
         assert_eq!(with_usual_sip_ports(named.clone()), merged);
-        assert_eq!(without_usual_sip_ports(named), [range(15_060, 15_060), range(5_090, 5_110)]);
+        assert_eq!(
+            without_usual_sip_ports(named),
+            [range(15_060, 15_060), range(5_090, 5_110)]
+        );
     }
 }

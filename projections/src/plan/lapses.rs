@@ -77,7 +77,8 @@ impl Lapses {
                     .server()
                     .and_then(|id| compute.server(id))
                     .is_some_and(|server| {
-                        !compute.needs_claims(server) && self.has_lease_ended(compute, server, leader)
+                        !compute.needs_claims(server)
+                            && self.has_lease_ended(compute, server, leader)
                     })
         };
         let lapsed = compute

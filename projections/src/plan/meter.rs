@@ -262,8 +262,9 @@ fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage,
         sent_bytes: now.sent_bytes.or(start.sent_bytes),
         ..now
     };
-    let kib_seconds =
-        |bytes: u64, time: Duration| saturate_to_u64(u128::from(bytes) * time.as_millis() / 1_024_000);
+    let kib_seconds = |bytes: u64, time: Duration| {
+        saturate_to_u64(u128::from(bytes) * time.as_millis() / 1_024_000)
+    };
     let usage = Usage {
         running_millis: saturate_to_u64(running.as_millis()),
         cpu_micros: growth(|counters| counters.cpu_micros),
@@ -290,7 +291,8 @@ struct Share {
 impl Share {
     /// This share of the usage. The shares of one period add up to the whole amount.
     fn of(self, usage: Usage) -> Usage {
-        let upto = |amount: u64, nanos: u128| saturate_to_u64(u128::from(amount) * nanos / self.whole);
+        let upto =
+            |amount: u64, nanos: u128| saturate_to_u64(u128::from(amount) * nanos / self.whole);
         let part = |amount: u64| upto(amount, self.until) - upto(amount, self.from);
         Usage {
             running_millis: part(usage.running_millis),

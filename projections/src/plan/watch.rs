@@ -178,7 +178,8 @@ impl Watch {
             let server = compute
                 .server(leftover.server)
                 .filter(|server| is_takeover && server.place.host != leftover.place.host)?;
-            let is_concerned = server.place.host == self.host || self.is_standby_for(compute, server);
+            let is_concerned =
+                server.place.host == self.host || self.is_standby_for(compute, server);
             (is_concerned && leftover.place.host != self.host).then_some(())?;
             order_for(
                 compute,

@@ -19,7 +19,7 @@ use log_format::time::Timestamp;
 
 use super::HostsView;
 use super::protection::sentence::{
-    describe_attack, quoted, times, who, why_guessing_is_not_blocked, note_in_parentheses,
+    describe_attack, note_in_parentheses, quoted, times, who, why_guessing_is_not_blocked,
 };
 use crate::address::format_network;
 use crate::incidents::is_unblocked_guessing;
@@ -169,7 +169,11 @@ impl HostsView {
                 };
                 did(
                     by,
-                    &format!("made {} {what}{}", self.name(*host), note_in_parentheses(note)),
+                    &format!(
+                        "made {} {what}{}",
+                        self.name(*host),
+                        note_in_parentheses(note)
+                    ),
                 )
             }
             HostEvent::ModeSet(HostModeSet {
@@ -559,7 +563,9 @@ fn denylist(event: &DenylistEvent) -> String {
                         block_reason_phrase(last, "blocked")
                     )
                 }
-                DenyReason::Manual { by, note } => format!("{} denied it{}", who(by), note_in_parentheses(note)),
+                DenyReason::Manual { by, note } => {
+                    format!("{} denied it{}", who(by), note_in_parentheses(note))
+                }
             };
             format!(
                 "{} is blocked {} because {because}.",
@@ -623,7 +629,9 @@ fn block_reason_phrase(reason: &BlockReason, verb: &str) -> String {
                 evidence.name()
             )
         }
-        BlockReason::Manual { by, note } => format!("{} {verb} it{}", who(by), note_in_parentheses(note)),
+        BlockReason::Manual { by, note } => {
+            format!("{} {verb} it{}", who(by), note_in_parentheses(note))
+        }
     }
 }
 

@@ -145,7 +145,11 @@ mod tests {
             let credentials = Credentials::read(header.as_bytes()).unwrap();
             assert!(matches_password(&credentials, "Circle Of Life", "GET"));
             assert!(!matches_password(&credentials, "Circle of Life", "GET"));
-            assert!(!matches_password(&credentials, "Circle Of Life", "REGISTER"));
+            assert!(!matches_password(
+                &credentials,
+                "Circle Of Life",
+                "REGISTER"
+            ));
         }
     }
 }

@@ -131,14 +131,20 @@ impl<'a> Headers<'a> {
             return None;
         }
         let offset = self.offset;
-        let mut end = self.line_feeds.next().map_or(self.block.len(), |feed| feed + 1);
+        let mut end = self
+            .line_feeds
+            .next()
+            .map_or(self.block.len(), |feed| feed + 1);
         if let b"\n" | b"\r\n" = self.block.get(offset..end)? {
             self.is_finished = true;
             self.offset = end;
             return None;
         }
         while let Some(b' ' | b'\t') = self.block.get(end) {
-            end = self.line_feeds.next().map_or(self.block.len(), |feed| feed + 1);
+            end = self
+                .line_feeds
+                .next()
+                .map_or(self.block.len(), |feed| feed + 1);
         }
         self.offset = end;
         let lines = self.block.get(offset..end)?;

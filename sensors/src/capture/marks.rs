@@ -49,7 +49,8 @@ const TAIL: [SockFilter; 8] = [
 /// with `has_marks`.
 #[inline]
 pub fn is_marked(frame: &Frame<'_>) -> bool {
-    frame.bytes.len() < frame.original_length as usize && frame.bytes.len() <= (MARKED_SNAPLEN + VLAN_TAG_BYTES) as usize
+    frame.bytes.len() < frame.original_length as usize
+        && frame.bytes.len() <= (MARKED_SNAPLEN + VLAN_TAG_BYTES) as usize
 }
 
 /// Gives the kernel this program for Ethernet frames, extended so that it cuts marked ones.

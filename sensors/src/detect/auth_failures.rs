@@ -53,7 +53,8 @@ pub(super) struct FailingSource {
     auth_failures: VecDeque<AuthFailure>,
     /// At most [`MAX_TRACKED_ACCOUNTS`] entries, and one for all further accounts.
     by_account: Vec<AccountFailures>,
-    /// The different accounts whose password was wrong since `named_at`, at most [`MAX_DISTINCT_ACCOUNTS`].
+    /// The different accounts whose password was wrong since `named_at`, at most
+    /// [`MAX_DISTINCT_ACCOUNTS`].
     names: Vec<u32>,
     named_at: Timestamp,
     hosts: Vec<u64>,

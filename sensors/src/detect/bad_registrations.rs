@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
-use super::auth_failures::{AuthFailure, Pace, Span, FailingSource};
+use super::auth_failures::{AuthFailure, FailingSource, Pace, Span};
 use super::budgets::{ALL, BudgetCheck, Limits, MAX_LIMIT, SourceFacts, Triggered};
 use super::crowds::CROWD_LIMIT_FACTOR;
 use super::deltas::{Deltas, Rejection};
@@ -129,9 +129,9 @@ impl BadRegistrations {
             minute: self.own_limit.unwrap_or(self.limits.minute),
             ..self.limits
         };
-        let capacity = limits
-            .minute
-            .saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(CROWD_LIMIT_FACTOR));
+        let capacity = limits.minute.saturating_mul(
+            if facts.is_known { limits.factor + 1 } else { 0 }.max(CROWD_LIMIT_FACTOR),
+        );
         let failing_source = if facts.is_known {
             &mut self.known_at(ends, facts)?.failing_source
         } else {
@@ -162,7 +162,8 @@ impl BadRegistrations {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
             is_new,
-            awaits_success: triggered.is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
+            awaits_success: triggered
+                .is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
             may_be_forged: recent
                 .is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
@@ -290,11 +291,7 @@ impl BadRegistrations {
             }
         }
         for pair in [false, true].map(|is_shared| (subject, Subject::of(victim), is_shared)) {
-            let Some(Known {
-                failing_source,
-                ..
-            }) = self.known.get_mut(&pair)
-            else {
+            let Some(Known { failing_source, .. }) = self.known.get_mut(&pair) else {
                 continue;
             };
             is_cleared |= failing_source.clear(account, users, is_registered);

@@ -75,7 +75,8 @@ fn verdicts(
     let mut found_verdicts = Vec::<(u32, Triggered)>::new();
     for (auth_failure, number) in auth_failures.into_iter().zip(1..) {
         let outcome = outcome(&mut rule, auth_failure, facts);
-        let kind = |triggered: &Triggered| (triggered.scope, triggered.evidence, triggered.max_sanction);
+        let kind =
+            |triggered: &Triggered| (triggered.scope, triggered.evidence, triggered.max_sanction);
         let is_new = |new: &Triggered| {
             !outcome.awaits_success
                 && found_verdicts
@@ -98,8 +99,9 @@ fn drops(
     facts: SourceFacts,
     auth_failures: impl IntoIterator<Item = AuthFailure>,
 ) -> Vec<(u32, Option<Scope>)> {
-    let dropped =
-        |triggered: Triggered| (triggered.max_sanction != Sanction::Observe).then_some(triggered.scope);
+    let dropped = |triggered: Triggered| {
+        (triggered.max_sanction != Sanction::Observe).then_some(triggered.scope)
+    };
     verdicts(facts, auth_failures)
         .into_iter()
         .map(|(number, triggered)| (number, dropped(triggered)))
@@ -153,7 +155,10 @@ fn a_few_replayed_proofs_among_forged_auth_failures_prove_nothing() {
 #[test]
 fn auth_failures_older_than_a_minute_do_not_count() {
     for (gap, expected) in [(6_667, None), (6_666, Some(Rule::BadRegistrations))] {
-        let triggered = verdicts(UNKNOWN_SOURCE, (0..29).map(|number| wrong_password(1, number * gap)));
+        let triggered = verdicts(
+            UNKNOWN_SOURCE,
+            (0..29).map(|number| wrong_password(1, number * gap)),
+        );
         assert_eq!(
             triggered.first().map(|(_, triggered)| triggered.rule),
             expected,
@@ -277,7 +282,12 @@ fn a_source_with_known_source_loses_a_port_first_unless_phones_share_it() {
         (50, Some(Scope::Address)),
     ];
     assert_eq!(drops(known(Port::Idle), ten_each), expected);
-    let at_one = |port| drops(known(port), (0..400).map(|iteration| wrong_password(1, iteration)));
+    let at_one = |port| {
+        drops(
+            known(port),
+            (0..400).map(|iteration| wrong_password(1, iteration)),
+        )
+    };
     assert_eq!(at_one(Port::Phone), [(10, port(5060))]);
     assert_eq!(at_one(Port::Trunk), [(10, None), (50, port(5060))]);
     assert_eq!(at_one(Port::Shared), [(10, None)]);

@@ -14,7 +14,7 @@ use std::num::NonZeroU16;
 
 use log_format::event::{Evidence, Rule, Sanction, Scope};
 
-use super::auth_failures::{AuthFailure, MAX_DISTINCT_ACCOUNTS, Pace, Span, FailingSource, Sum};
+use super::auth_failures::{AuthFailure, FailingSource, MAX_DISTINCT_ACCOUNTS, Pace, Span, Sum};
 use super::office::Port;
 use super::protected::Neighbours;
 use super::{Ambiguity, Strength};
@@ -302,9 +302,11 @@ impl BudgetCheck<'_> {
         Some(match port {
             Port::Shared => proven(sum, Scope::Address, Sanction::Observe),
             Port::Trunk if !is_used_up => proven(sum, Scope::Address, Sanction::Observe),
-            Port::Idle if is_used_up && is_minute && !is_unsure => {
-                proven(source_sum, failing_source.whole_source_scope(), Sanction::Permanent)
-            }
+            Port::Idle if is_used_up && is_minute && !is_unsure => proven(
+                source_sum,
+                failing_source.whole_source_scope(),
+                Sanction::Permanent,
+            ),
             Port::Idle if is_unsure && !is_port_due => {
                 proven(source_sum, Scope::Address, Sanction::Observe)
             }

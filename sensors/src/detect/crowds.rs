@@ -27,9 +27,9 @@ const ROUND_TRIP: Duration = Duration::from_secs(1);
 /// The factor on the limit for steps (harmless rejections before a success) within one
 /// [`ROUND_TRIP`].
 const ROUND_TRIP_FACTOR: u32 = CROWD_LIMIT_FACTOR * LENIENCE;
-/// Replaces [`ROUND_TRIP_FACTOR`] where the accounts are in use, or the sensor cannot know that yet. It
-/// applies only to expired nonces: a system refuses those whatever the password is, so a guesser
-/// learns nothing from them.
+/// Replaces [`ROUND_TRIP_FACTOR`] where the accounts are in use, or the sensor cannot know that
+/// yet. It applies only to expired nonces: a system refuses those whatever the password is, so a
+/// guesser learns nothing from them.
 const OFFICE_ROUND_TRIP_FACTOR: u32 = 50;
 
 impl BudgetCheck<'_> {
@@ -120,7 +120,8 @@ impl BudgetCheck<'_> {
             }
         };
         let has_few_accounts = facts.is_known
-            || failing_source.names() < (limits.accounts_of_hour() * LENIENCE).min(MAX_DISTINCT_ACCOUNTS as u32);
+            || failing_source.names()
+                < (limits.accounts_of_hour() * LENIENCE).min(MAX_DISTINCT_ACCOUNTS as u32);
         has_few_accounts
             && [(Span::Hour, limits.hour), (Span::Day, limits.day)]
                 .into_iter()

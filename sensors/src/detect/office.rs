@@ -324,7 +324,12 @@ impl Office {
 
     /// Notes that the credentials of a phone were refused at another port. Returns whether that is
     /// within the allowance of its [`Returns`].
-    pub(super) fn record_refused_return(&mut self, socket: Socket, name: Name, now: Timestamp) -> bool {
+    pub(super) fn record_refused_return(
+        &mut self,
+        socket: Socket,
+        name: Name,
+        now: Timestamp,
+    ) -> bool {
         let failures = self
             .phones
             .iter()

@@ -183,8 +183,9 @@ impl Outgoing {
         if !is_refused || !names_account || self.is_accepted(path, now) {
             return None;
         }
-        let is_guess =
-            is_registration && has_credentials && self.record_refusal(path, user, true, MIN_RETRY_GAP, now);
+        let is_guess = is_registration
+            && has_credentials
+            && self.record_refusal(path, user, true, MIN_RETRY_GAP, now);
         let is_new_user = !self.record_refusal(path, user, false, USER_LASTS, now);
         [
             (is_guess, OutgoingAttack::Guessing),

@@ -147,7 +147,12 @@ impl Partners {
 
     /// Whether the system has a carrier in the network of this address. Its calls often come from
     /// other machines than the one that the system registers at or checks.
-    pub(crate) fn has_carrier_in_network(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn has_carrier_in_network(
+        &self,
+        system: IpAddr,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> bool {
         let answered_at = self.networks.get(&(
             Subject::of_system(system, self.key),
             Subject::network(address),

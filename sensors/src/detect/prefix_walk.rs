@@ -108,8 +108,10 @@ impl PrefixWalk {
             let index = usize::from(walk.count);
             *walk.prefixes.get_mut(index)? = prefix;
             walk.count += 1;
-            let is_quick = now.since(std::mem::replace(&mut walk.last, now)).as_secs() < MANUAL_DIALLING_LIMITS.1;
-            walk.is_by_tool |= is_quick || MANUAL_DIALLING_LIMITS.0 < walk.count || !number.is_usual();
+            let is_quick = now.since(std::mem::replace(&mut walk.last, now)).as_secs()
+                < MANUAL_DIALLING_LIMITS.1;
+            walk.is_by_tool |=
+                is_quick || MANUAL_DIALLING_LIMITS.0 < walk.count || !number.is_usual();
             Some(index)
         });
         if let (true, Some(index)) = (is_proven, index) {

@@ -60,7 +60,11 @@ impl Probes {
         let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();
         let is_unsuccessful = probed_count < 2 * silent_count
-            && if is_slow { SILENT_ADDRESS_LIMITS.1 } else { SILENT_ADDRESS_LIMITS.0 } <= silent_count;
+            && if is_slow {
+                SILENT_ADDRESS_LIMITS.1
+            } else {
+                SILENT_ADDRESS_LIMITS.0
+            } <= silent_count;
         if count == 0 || span_seconds + AT_ONCE < count || is_unsuccessful {
             Monitoring::No
         } else if 2 * addresses <= count {
@@ -83,6 +87,7 @@ impl Probes {
     pub(super) fn are_steady(&self) -> bool {
         let count = u32::from(self.count);
         let span_seconds = self.last.saturating_sub(self.first);
-        span_seconds >= MONITORING_RETURN_SECONDS && (span_seconds / STEADY_GAP..=span_seconds).contains(&count)
+        span_seconds >= MONITORING_RETURN_SECONDS
+            && (span_seconds / STEADY_GAP..=span_seconds).contains(&count)
     }
 }

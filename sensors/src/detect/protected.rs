@@ -601,9 +601,11 @@ impl Protected {
                 .with_login(attempt.name)?
                 .failed(now)
                 .map(|_| false),
-            (None, _) => successes
-                .office
-                .count_second_line_failure(socket, attempt.account as u32, now),
+            (None, _) => {
+                successes
+                    .office
+                    .count_second_line_failure(socket, attempt.account as u32, now)
+            }
         };
         is_steady.map(|is_steady| Exemption::Slow { is_steady })
     }

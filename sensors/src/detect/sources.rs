@@ -279,7 +279,9 @@ impl Sources {
     pub(crate) fn enter(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
         let subject = Subject::of(address);
         let is_crowded = self.table.len() >= CAPACITY;
-        if is_crowded && self.table.get(&subject).is_none() && !self.doorkeeper.check_and_record(subject, now)
+        if is_crowded
+            && self.table.get(&subject).is_none()
+            && !self.doorkeeper.check_and_record(subject, now)
         {
             self.not_admitted += 1;
             return None;

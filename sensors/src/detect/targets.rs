@@ -211,7 +211,10 @@ impl Target {
     const fn raised(&mut self, sources: u32, hour: u64) -> Level {
         let is_news = self.reported_hour != hour;
         self.reported_hour = hour;
-        Level::Raised { sources, is_first_report: is_news }
+        Level::Raised {
+            sources,
+            is_first_report: is_news,
+        }
     }
 
     /// Updates the baseline `usual` with the last hour, and with the quiet hours after it.

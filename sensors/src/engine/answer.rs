@@ -552,8 +552,8 @@ impl Engine {
         } = *captured;
         let limit = self.prepared.policy.limits.points;
         let source = self.sources.enter(path.source, seen.now);
-        let count =
-            source.and_then(|source| source.count_violation(count, FOREIGN_CALL_POINTS, limit, seen.now));
+        let count = source
+            .and_then(|source| source.count_violation(count, FOREIGN_CALL_POINTS, limit, seen.now));
         if let Some(count) = count {
             let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, is_proven, count);
             self.detect_in_message(captured, detection, findings);

@@ -368,9 +368,12 @@ impl Engine {
     ) {
         let Rejected { path, seen, .. } = *rejected;
         let limit = self.prepared.policy.limits.unknown_sources;
-        let Level::Raised { sources, is_first_report: is_news } =
-            self.targets
-                .failed(path.source, path.victim, limit, seen.now)
+        let Level::Raised {
+            sources,
+            is_first_report: is_news,
+        } = self
+            .targets
+            .failed(path.source, path.victim, limit, seen.now)
         else {
             return;
         };
@@ -389,7 +392,8 @@ impl Engine {
             evidence: Evidence::Proven,
             ..detection
         };
-        let may_be_start = outcome.has_only_first_failures && rejected.attempt.kind == AttackKind::Register;
+        let may_be_start =
+            outcome.has_only_first_failures && rejected.attempt.kind == AttackKind::Register;
         if may_be_start && outcome.failures < limit * LENIENCE {
             return self.await_success(rejected.flow(), detection, seen, findings);
         }

@@ -120,7 +120,8 @@ impl Block {
         if now.since(self.since) >= SETTLED_AFTER {
             self.settled_answers = self.settled_answers.saturating_add(1);
         }
-        self.owed_responses.is_some_and(|owed| owed + SLACK < self.answers)
+        self.owed_responses
+            .is_some_and(|owed| owed + SLACK < self.answers)
             || self.settled_answers >= SETTLED_ANSWERS
     }
 }

@@ -193,8 +193,11 @@ impl Engine {
         // A server can make a connection that it opened to somebody's service look like one that
         // the other side opened. But a service sends no ClientHello, and seldom has a client's
         // port. The port is the only sign on a connection that is older than the sensor.
-        let is_client =
-            || has_hello || source_port >= FIRST_EPHEMERAL_PORT || self.tls_clients.0.get(&key).is_some();
+        let is_client = || {
+            has_hello
+                || source_port >= FIRST_EPHEMERAL_PORT
+                || self.tls_clients.0.get(&key).is_some()
+        };
         if !seen.is_tunnelled
             && !seen.leaves_guest
             && self.prepared.is_protected(destination)

@@ -202,7 +202,9 @@ impl Engine {
                 detection.rule,
                 Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud
             )
-            && self.partners.has_carrier_in_network(path.victim, path.source, now)
+            && self
+                .partners
+                .has_carrier_in_network(path.victim, path.source, now)
             && !self.protected.has(path.source, path.victim, now)
             && !self.prepared.policy.no_partners.contains(&path.source)
     }

@@ -206,8 +206,8 @@ impl Engine {
         match self.user_agents.find(message.user_agents.iter()) {
             Some(Claim::Blocked(agent)) => {
                 let mut detection = Detection::new(Rule::BlockedUserAgent, kind, is_proven, 1);
-                let may_be_monitoring =
-                    self.prepared.policy.limits.spares_monitoring && agent.starts_with(DIAGNOSTIC_AGENT);
+                let may_be_monitoring = self.prepared.policy.limits.spares_monitoring
+                    && agent.starts_with(DIAGNOSTIC_AGENT);
                 if may_be_monitoring && self.is_only_probing(captured, kind) {
                     detection.most = Sanction::Observe;
                 }
@@ -247,7 +247,9 @@ impl Engine {
                 return;
             };
             let is_proven = source.note_proof(is_proven, seen.now);
-            if let Some(count) = source.count_violation(Count::Points, INJECTION_POINTS, limit, seen.now) {
+            if let Some(count) =
+                source.count_violation(Count::Points, INJECTION_POINTS, limit, seen.now)
+            {
                 self.detect_in_message(
                     captured,
                     Detection::new(Rule::UriInjection, kind, is_proven, count),
@@ -339,8 +341,12 @@ impl Engine {
                 .record_steady_checks(path.source, path.victim, seen.now)
         {
             self.protected.report_trunk(path.source, path.victim);
-            self.protected
-                .record_working_trunk(path.source, captured.source_port, path.victim, seen.now);
+            self.protected.record_working_trunk(
+                path.source,
+                captured.source_port,
+                path.victim,
+                seen.now,
+            );
         }
         if !is_within_limit {
             let detection = Detection::new(
@@ -453,8 +459,12 @@ impl Engine {
                 .callers
                 .has(path.source, path.victim, seen.now)
         {
-            self.protected
-                .record_working_trunk(path.source, captured.source_port, path.victim, seen.now);
+            self.protected.record_working_trunk(
+                path.source,
+                captured.source_port,
+                path.victim,
+                seen.now,
+            );
         }
         self.judge_requests(captured, AttackKind::Invite, findings);
         let captured = &CapturedMessage {

@@ -174,7 +174,9 @@ impl Engine {
             Monitoring::Perhaps if source.is_awaited => true,
             Monitoring::Perhaps if self.waiting.for_return.len() < MAX_WAITING => {
                 source.is_awaited = true;
-                let due = seen.now.after(Duration::from_secs(MONITORING_RETURN_SECONDS.into()));
+                let due = seen
+                    .now
+                    .after(Duration::from_secs(MONITORING_RETURN_SECONDS.into()));
                 self.waiting.for_return.push_back(PendingDetection {
                     due,
                     flow,

@@ -52,7 +52,8 @@ struct Carrier {
 
 impl Carrier {
     fn fault(&self) -> Option<CarrierFault> {
-        let refuses = self.refused.numbers.len() >= NUMBERS || self.refused.count >= CONSECUTIVE_REFUSALS;
+        let refuses =
+            self.refused.numbers.len() >= NUMBERS || self.refused.count >= CONSECUTIVE_REFUSALS;
         let refusal = refuses.then_some(CarrierFault::Refuses(self.refused.status));
         self.is_silent().then_some(CarrierFault::Silent).or(refusal)
     }

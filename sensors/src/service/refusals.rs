@@ -32,7 +32,8 @@ pub(super) struct Refusals {
 impl Refusals {
     pub(super) fn refused(&mut self, party: Id, status: u16, now: Timestamp) {
         self.row.push_back((now, party));
-        self.row.drain(..self.row.len().saturating_sub(CONSECUTIVE_REFUSALS));
+        self.row
+            .drain(..self.row.len().saturating_sub(CONSECUTIVE_REFUSALS));
         let reaches_limit = |within: Duration, refusals: usize, parties: usize| {
             let recent = || self.row.iter().filter(|(at, _)| now.since(*at) <= within);
             refusals <= recent().count()

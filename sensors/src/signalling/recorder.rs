@@ -22,7 +22,8 @@ type HeldKey = (Pair, u64);
 /// counts as several.
 const BUDGETS: [usize; 2] = [2_000, 1_000];
 const BYTES_OF_A_MESSAGE: usize = 2_048;
-/// The budget of all systems together. Beyond it, each still has [`GUARANTEED_BUDGET`] of either kind.
+/// The budget of all systems together. Beyond it, each still has [`GUARANTEED_BUDGET`] of either
+/// kind.
 const BUDGET_IN_ALL: usize = 10_000;
 const GUARANTEED_BUDGET: usize = 100;
 /// The maximum number of systems with a budget in one second, and the most messages that wait for

@@ -195,7 +195,11 @@ fn known_source_that_he_gets_himself_buys_fifty() {
     for (name, scenario) in scenarios {
         let mut wire = line();
         scenario(&mut wire);
-        assert_eq!(guesses_until_dropped(&mut wire, from_new_ports), 50, "{name}");
+        assert_eq!(
+            guesses_until_dropped(&mut wire, from_new_ports),
+            50,
+            "{name}"
+        );
     }
 }
 

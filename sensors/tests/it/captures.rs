@@ -182,7 +182,9 @@ fn verdicts_on_published_captures_agree_with_their_description() {
         let played = play(path);
         assert!(played.stopped.is_none(), "{file}: {:?}", played.stopped);
         assert!(played.statistics.packets > 0, "{file}");
-        let mut expected = BLOCKED_IN_PUBLISHED_CAPTURES.iter().filter(|(name, ..)| *name == file);
+        let mut expected = BLOCKED_IN_PUBLISHED_CAPTURES
+            .iter()
+            .filter(|(name, ..)| *name == file);
         for verdict in &played.verdicts {
             let source = verdict.observed.source.to_string();
             assert!(

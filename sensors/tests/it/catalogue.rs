@@ -31,7 +31,12 @@ pub(crate) fn request(method: &str, from: SocketAddrV4, to: Callee<'_>, number: 
 }
 
 /// A request outside a dialog.
-pub(crate) fn initial_request(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u64) -> Vec<u8> {
+pub(crate) fn initial_request(
+    method: &str,
+    from: SocketAddrV4,
+    to: Callee<'_>,
+    number: u64,
+) -> Vec<u8> {
     request(method, from, to, number)
         .header("To", format!("<sip:{}@{}>", to.1, to.0.ip()))
         .build()
@@ -471,7 +476,11 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
         )
     );
     let mut wire = Wire::new(policy);
-    wire.send(ATTACKER, PBX, &initial_request("INVITE", ATTACKER, (PBX, "9999"), 1));
+    wire.send(
+        ATTACKER,
+        PBX,
+        &initial_request("INVITE", ATTACKER, (PBX, "9999"), 1),
+    );
     assert_eq!(
         reported(&wire),
         [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]

@@ -6,7 +6,9 @@ use std::time::Duration;
 use log_format::event::{AttackKind, NoteKind, Rule, Sanction, Scope};
 use sip::builder::{Request, Response};
 
-use crate::catalogue::{acknowledge, initial_request, refused_call, report, reported, request, wire};
+use crate::catalogue::{
+    acknowledge, initial_request, refused_call, report, reported, request, wire,
+};
 use crate::wire::{PASSWORD, PBX, Phone, Registrar, Wire, challenged, phone};
 
 pub(crate) const TRUNK: SocketAddrV4 =

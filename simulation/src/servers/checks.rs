@@ -267,7 +267,11 @@ impl Checks {
     }
 
     /// Checks that the volume of a reverted move is now a recovery point in the log.
-    fn check_diverged_volume_kept(&mut self, leftover: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
+    fn check_diverged_volume_kept(
+        &mut self,
+        leftover: &Leftover,
+        machines: Machines<'_>,
+    ) -> Result<(), Violation> {
         let (Some(expected_writes), LeftoverKind::Diverged(_, id)) =
             (self.to_keep.remove(leftover), leftover.remains)
         else {

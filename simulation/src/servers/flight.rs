@@ -353,7 +353,8 @@ impl Site {
         }
         let target = self.engines.get_mut(&host)?;
         if is_connected && let Some(writes) = flight.handed_over {
-            let _arrival_result = target.receive_live_move(&mut self.ceph, *epoch_token, definition, writes);
+            let _arrival_result =
+                target.receive_live_move(&mut self.ceph, *epoch_token, definition, writes);
         }
         let answer = target.finish(
             &mut self.ceph,
@@ -387,7 +388,11 @@ impl Site {
         if flight.has_begun || to == host {
             return Some(true);
         }
-        if !self.shells.get_mut(&to)?.check_or_request_confirmation(flight.since) {
+        if !self
+            .shells
+            .get_mut(&to)?
+            .check_or_request_confirmation(flight.since)
+        {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
         Some(

@@ -127,7 +127,10 @@ impl Fetcher {
         let body = format_mail(mail, &from, &to)?;
         let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
-        let hello = Ehlo::new(ehlo_name(mail, tcp.local_addr().map_err(connection_error)?.ip()));
+        let hello = Ehlo::new(ehlo_name(
+            mail,
+            tcp.local_addr().map_err(connection_error)?.ip(),
+        ));
         let mut session = Session {
             stream: BufReader::new(Box::new(tcp)),
             dialogue,
@@ -366,7 +369,10 @@ impl Session<'_> {
 
     async fn send(&mut self, bytes: &[u8], logged_line: String) -> Result<Response, Undelivered> {
         self.dialogue.push(format!("> {logged_line}"));
-        self.stream.write_all(bytes).await.map_err(connection_error)?;
+        self.stream
+            .write_all(bytes)
+            .await
+            .map_err(connection_error)?;
         self.stream.flush().await.map_err(connection_error)?;
         self.read_reply().await
     }
@@ -482,10 +488,7 @@ mod tests {
 
     #[test]
     fn no_line_of_a_body_ends_the_mail() {
-        assert_eq!(
-            dot_stuffed(b"a\r\n.\r\n.b\r\n"),
-            b"a\r\n..\r\n..b\r\n.\r\n"
-        );
+        assert_eq!(dot_stuffed(b"a\r\n.\r\n.b\r\n"), b"a\r\n..\r\n..b\r\n.\r\n");
         assert_eq!(dot_stuffed(b"a"), b"a\r\n.\r\n");
     }
 

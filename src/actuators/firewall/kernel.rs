@@ -803,7 +803,9 @@ const fn longest(list: List) -> Duration {
         | List::PortBlocks
         | List::Blocked
         | List::Soft => MAX_TIMEOUT,
-        List::BlockedNets | List::Feeds | List::FeedNets | List::Home | List::Countries => MAX_TIMEOUT,
+        List::BlockedNets | List::Feeds | List::FeedNets | List::Home | List::Countries => {
+            MAX_TIMEOUT
+        }
         List::Flooded | List::Pairs | List::SoftPairs | List::PairPorts => MAX_TIMEOUT,
         List::PartlyBlocked | List::OfCountry(_) => MAX_TIMEOUT,
         List::SystemPorts | List::AroundPhones | List::SparedPhones => MAX_TIMEOUT,

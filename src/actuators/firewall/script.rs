@@ -317,7 +317,10 @@ fn limit_unknown_sources(meter: Meter, sip_ports: &str) -> Rule {
         [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
     let Rate { per_second, burst } = UNKNOWN_SOURCE_RATE;
     Rule {
-        comment: format!("limit {name} {per_second}+{burst} to {}", abbreviated(sip_ports)),
+        comment: format!(
+            "limit {name} {per_second}+{burst} to {}",
+            abbreviated(sip_ports)
+        ),
         statement: format!(
             "{protocol} daddr @{flooded} udp dport {{ {sip_ports} }} {protocol} saddr != @{home} update @{name} {{ {protocol} daddr limit rate over {per_second}/second burst {burst} packets }} counter name \"{name}\" drop"
         ),

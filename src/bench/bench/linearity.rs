@@ -117,7 +117,9 @@ fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
     let iterations = u32::try_from(BYTES / bytes.len().max(1))?.max(1);
     let started = processor_time()?;
     for iteration in 0..iterations {
-        let source = bytes.get_mut(SOURCE_ADDRESS_BYTES).context("the frame has no source")?;
+        let source = bytes
+            .get_mut(SOURCE_ADDRESS_BYTES)
+            .context("the frame has no source")?;
         source.copy_from_slice(&(FIRST_SOURCE_ADDRESS.to_bits() + iteration).to_be_bytes());
         let number = u64::from(iteration);
         let frame = Frame {

@@ -205,7 +205,9 @@ impl Ledger {
             {
                 call.has_troubled_neighbours |= usize::from(is_troubled(call)) < troubled;
                 call.pressure = strains
-                    .map(|(before, after)| add_pressure_since(call.pressure.unwrap_or_default(), before, after))
+                    .map(|(before, after)| {
+                        add_pressure_since(call.pressure.unwrap_or_default(), before, after)
+                    })
                     .or(call.pressure);
             }
         }

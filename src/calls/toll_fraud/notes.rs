@@ -68,8 +68,9 @@ impl TollFraudDetector {
             self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
         let is_due = reported.pause <= now.since(reported.at) && (is_news || is_reminder_due);
         // The effect of a new stop is reported quickly again.
-        let is_stop_new =
-            policy.closed().has_any() && reported.last_note.1 == IN_PROGRESS_TEXT && state != IN_PROGRESS_TEXT;
+        let is_stop_new = policy.closed().has_any()
+            && reported.last_note.1 == IN_PROGRESS_TEXT
+            && state != IN_PROGRESS_TEXT;
         if !is_due && !is_stop_new {
             return None;
         }

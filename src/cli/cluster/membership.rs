@@ -10,7 +10,7 @@ use api_types::cluster::{self, Cluster, HostRole, PostJoinToken, PostTransfer, P
 use api_types::compute::HostServers;
 use api_types::protection::EnforcementMode;
 use clap::{Args, Subcommand, ValueEnum};
-use config::installation::{Installation, DEFAULT_STATE_DIR};
+use config::installation::{DEFAULT_STATE_DIR, Installation};
 use config::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
 use consensus::rt::join::{self, Certified, HostKey, JoinToken};
 use consensus::rt::tls::authority_hash;
@@ -184,7 +184,8 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
     match arguments.hosts {
         Some(hosts) => output::set(
             "join",
-            &output::without_recording_result(|| print_setup_command(arguments, hosts))?.to_string(),
+            &output::without_recording_result(|| print_setup_command(arguments, hosts))?
+                .to_string(),
         ),
         None => print::secret(format_args!("{}", new_token(arguments)?)),
     }

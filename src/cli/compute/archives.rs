@@ -42,7 +42,9 @@ use serde::de::DeserializeOwned;
 
 use self::old_machine::OldMachine;
 use self::passes::FirstPass;
-use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, run_until_signal};
+use super::copy::{
+    STANDARD_STREAM, interrupted, refuse_copied_link, run_until_signal, send_stream,
+};
 use super::tasks::Wait;
 use super::{NameArguments, display, parse_size, query_string, resource_path};
 use crate::client::{ClientError, named};

@@ -483,7 +483,9 @@ fn toll_fraud_settings_of(
             mode: mode
                 .as_deref()
                 .map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
-            always_call: always_call.as_deref().map_or(before.always_call, split_list),
+            always_call: always_call
+                .as_deref()
+                .map_or(before.always_call, split_list),
         })
     })
 }

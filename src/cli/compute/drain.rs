@@ -207,8 +207,8 @@ fn follow(
                 println!("{}: {}", plain(&server.name), plain(&count.detail));
             }
         }
-        for (server, deadline) in
-            waiting_for_calls(current).filter_map(|server| Some((server, current.deadline.as_ref()?)))
+        for (server, deadline) in waiting_for_calls(current)
+            .filter_map(|server| Some((server, current.deadline.as_ref()?)))
         {
             notes.print_once(
                 &server.server,

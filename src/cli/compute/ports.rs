@@ -162,13 +162,15 @@ fn print_visits(name: &str, visits: &ServerPortVisits) {
 }
 
 fn visitors_cell(visitors: &PortVisitors) -> String {
-    let listed_visitors = Vec::from_iter(visitors.latest.iter().take(MAX_LISTED_VISITORS).map(|visitor| {
-        format!(
-            "{} ({} ago)",
-            plain(&visitor.address),
-            format_seconds(visitor.seconds_ago.into())
-        )
-    }));
+    let listed_visitors = Vec::from_iter(visitors.latest.iter().take(MAX_LISTED_VISITORS).map(
+        |visitor| {
+            format!(
+                "{} ({} ago)",
+                plain(&visitor.address),
+                format_seconds(visitor.seconds_ago.into())
+            )
+        },
+    ));
     match visitors.count.saturating_sub(listed_visitors.len()) {
         0 => listed_visitors.join(", "),
         more => format!("{} and {more} more", listed_visitors.join(", ")),

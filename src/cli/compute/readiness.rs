@@ -206,8 +206,12 @@ fn alerts_text(alerts: &AlertReadiness) -> String {
         .map_or("none accepted yet".to_owned(), |at| {
             format!("last accepted {}", format_time(at))
         });
-    let mail = (alerts.has_mail_server && !alerts.addresses.is_empty())
-        .then(|| format!("mailed to {} ({acceptance})", format_names(&alerts.addresses)));
+    let mail = (alerts.has_mail_server && !alerts.addresses.is_empty()).then(|| {
+        format!(
+            "mailed to {} ({acceptance})",
+            format_names(&alerts.addresses)
+        )
+    });
     let acceptance = if alerts.webhook_accepted_at.is_some() {
         ""
     } else {

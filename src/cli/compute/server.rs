@@ -813,7 +813,10 @@ fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
         trunks: word(&changes.trunks),
         home_country: changes.home_country.clone(),
         always_call: changes.always_call.as_deref().map(super::calls::split_list),
-        trunk_prefixes: changes.trunk_prefix.as_deref().map(super::calls::split_list),
+        trunk_prefixes: changes
+            .trunk_prefix
+            .as_deref()
+            .map(super::calls::split_list),
         firmware: word(&changes.firmware),
         cpu_model: changes.cpu_model.clone(),
         time_zone: changes.time_zone.clone(),

@@ -5,7 +5,8 @@ use clap::Args;
 use log_format::event::Rule;
 
 use super::{
-    PATH, join_or_none, mode, port_range, preset, rule, set_countries, apply_preset, set_rule_mode, set_webhook,
+    PATH, apply_preset, join_or_none, mode, port_range, preset, rule, set_countries, set_rule_mode,
+    set_webhook,
 };
 use crate::address::seconds;
 use crate::{Failure, Host, requests};

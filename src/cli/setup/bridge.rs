@@ -130,7 +130,8 @@ impl Bridge {
                 plan: None,
             });
         }
-        let change = change(link, &network).map_err(|error| anyhow!("{error:#}; {MANUAL_BRIDGE_ADVICE}"))?;
+        let change =
+            change(link, &network).map_err(|error| anyhow!("{error:#}; {MANUAL_BRIDGE_ADVICE}"))?;
         let ping_targets = ping_targets(link, &network, options.reach)?;
         ensure!(
             !ping_targets.is_empty() || prompter == Prompter::Terminal,

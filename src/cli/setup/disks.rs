@@ -109,7 +109,9 @@ impl Disk {
     }
 
     fn is_local(&self) -> bool {
-        LOCAL_DISK_PREFIXES.iter().any(|start| self.path.starts_with(start))
+        LOCAL_DISK_PREFIXES
+            .iter()
+            .any(|start| self.path.starts_with(start))
     }
 
     /// Opens the disk exclusively. The kernel refuses that while the disk or one of its partitions

@@ -16,7 +16,9 @@ use serde::de::IgnoredAny;
 
 use super::arguments::{SetupOptions, unless_none};
 use super::bridge::Bridge;
-use super::prompter::{INPUT_ENDED, MAX_TRIES, Prompter, ask, too_many_wrong_answers, invalid_option};
+use super::prompter::{
+    INPUT_ENDED, MAX_TRIES, Prompter, ask, invalid_option, too_many_wrong_answers,
+};
 use super::{Outcome, answers, machine};
 use crate::compute::datasets::env_file;
 use crate::compute::get_items;
@@ -212,7 +214,10 @@ impl Steps<'_> {
         let password = match (&user, given.mail_password_file.as_deref()) {
             (None, _) => None,
             (Some(_), None) if prompter == Prompter::Silent => {
-                return Err(invalid_option("--mail-user", "it needs --mail-password-file FILE"));
+                return Err(invalid_option(
+                    "--mail-user",
+                    "it needs --mail-password-file FILE",
+                ));
             }
             (Some(_), file) => Some(secret::read("mail password", file)?),
         };
@@ -418,7 +423,11 @@ fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
 }
 
 /// Tells the user that an option has no effect, since the cluster keeps its existing setting.
-pub(super) fn print_setting_kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
+pub(super) fn print_setting_kept(
+    option: &Option<String>,
+    what: &str,
+    command: &str,
+) -> Result<(), Failure> {
     if option.is_some() {
         println!(
             "the cluster keeps {}; `palisade {command}` changes that",

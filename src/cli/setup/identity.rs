@@ -17,7 +17,7 @@ use log_format::ids::ClusterId;
 use super::answers::{self, Cluster, Invitation};
 use super::arguments::{Arguments, SetupOptions};
 use super::machine;
-use super::prompter::{MAX_TRIES, Prompter, ask, too_many_wrong_answers, invalid_option};
+use super::prompter::{MAX_TRIES, Prompter, ask, invalid_option, too_many_wrong_answers};
 use crate::cluster::enrol;
 use crate::{Failure, secret};
 
@@ -182,7 +182,10 @@ impl Identity {
 }
 
 /// Refuses options that describe another host than the one that is set up.
-pub(super) fn check_options_match_host(options: &SetupOptions, config: &Config) -> Result<(), Failure> {
+pub(super) fn check_options_match_host(
+    options: &SetupOptions,
+    config: &Config,
+) -> Result<(), Failure> {
     let refuse = |difference: String| {
         let advice = "to begin again, remove it from its cluster and purge the package";
         Err(Failure::Refused(format!(
@@ -202,7 +205,8 @@ pub(super) fn check_options_match_host(options: &SetupOptions, config: &Config) 
         return refuse(format!("at {listen} and not at '{address}'"));
     }
     if let Some(line) = &options.join {
-        let invitation = answers::invitation(line).map_err(|reason| invalid_option("--join", &reason))?;
+        let invitation =
+            answers::invitation(line).map_err(|reason| invalid_option("--join", &reason))?;
         let pem = config::text_file::read_pem(&config.cluster.ca)
             .context("read the cluster's authority")?;
         if !authority_hash(pem.as_bytes()).is_ok_and(|authority| invitation.is_from(authority)) {

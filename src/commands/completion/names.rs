@@ -61,7 +61,9 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
         (_, "partition" | "partitions", _) => Kind::Customers,
         (_, "to_site" | "site", _) => Kind::Sites,
         ("tasks", "id", _) => Kind::Tasks,
-        _ if id != "name" || CREATING_VERBS.contains(&verb) || path == "server import" => return None,
+        _ if id != "name" || CREATING_VERBS.contains(&verb) || path == "server import" => {
+            return None;
+        }
         ("server", ..) => Kind::Servers,
         ("replication", ..) => Kind::ReplicationJobs,
         ("backup job", ..) => Kind::BackupJobs,

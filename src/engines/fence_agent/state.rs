@@ -289,7 +289,10 @@ impl State {
     fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
         let classifier = self.classifier.as_mut()?;
         let port = *self.servers.get(&server)?;
-        let local_server = self.local_servers.iter_mut().find(|local| local.server == server)?;
+        let local_server = self
+            .local_servers
+            .iter_mut()
+            .find(|local| local.server == server)?;
         let is_current =
             classifier.fenced_port(port)?.gate.claimed_at == local_server.gate.claimed_at;
         let renewed_at = if is_current { renewed_at } else { None };

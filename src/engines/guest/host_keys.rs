@@ -57,7 +57,11 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
         dropbear_keys
             .iter()
             .try_for_each(|path| files.remove(path))?;
-        let key = [ssh_string(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
+        let key = [
+            ssh_string(ed25519.algorithm.as_bytes()),
+            ed25519.secret.clone(),
+        ]
+        .concat();
         files.write(DROPBEAR_KEY, &Entry::File(key), 0o600)?;
     }
     let old_keys = files.list("etc/ssh", |name| name.starts_with("ssh_host_"));
@@ -189,7 +193,8 @@ impl HostKey {
             &1_u32.to_be_bytes(),
         ]
         .concat();
-        let encoded = BASE64.encode(&[head, ssh_string(&self.public), ssh_string(&private)].concat());
+        let encoded =
+            BASE64.encode(&[head, ssh_string(&self.public), ssh_string(&private)].concat());
         let lines: Vec<_> = encoded
             .as_bytes()
             .chunks(PEM_LINE_LENGTH)

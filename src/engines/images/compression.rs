@@ -87,7 +87,9 @@ pub(super) fn with_decompressed<T>(
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => read(&mut Decoder(
             zstd::Decoder::with_buffer(full_input).failed_to("start zstd")?,
         )),
-        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => decompress_with_xz(full_input, user, context, read),
+        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => {
+            decompress_with_xz(full_input, user, context, read)
+        }
         _ => read(&mut full_input),
     }
 }

@@ -13,7 +13,7 @@ use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::tar::Writer;
-use super::{restrict_volume_to_root, finish_volume, folder, image_problem, layer, measure};
+use super::{finish_volume, folder, image_problem, layer, measure, restrict_volume_to_root};
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid};
 use crate::volume::ROOTFS;

@@ -20,7 +20,9 @@ use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 use super::compression::with_decompressed;
 use super::layer::{MAX_DEPTH, Role, Unpacker, is_folder, safe_relative_path};
 use super::tar::bad_data;
-use super::{SpaceGuard, attributes, restrict_volume_to_root, finish_volume, folder, formats, image_problem};
+use super::{
+    SpaceGuard, attributes, finish_volume, folder, formats, image_problem, restrict_volume_to_root,
+};
 use crate::context::CallContext;
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, invalid, quoted};

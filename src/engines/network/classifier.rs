@@ -79,7 +79,9 @@ impl Slot {
                 ]
                 .concat();
                 match change(RTM_NEWTFILTER, flags, &body) {
-                    Err(error) if existing == Existing::Keep && has_errno(&error, Errno::EXIST) => Ok(()),
+                    Err(error) if existing == Existing::Keep && has_errno(&error, Errno::EXIST) => {
+                        Ok(())
+                    }
                     outcome => outcome,
                 }
             })
@@ -89,7 +91,13 @@ impl Slot {
     pub(super) fn detach(self, port: u32) -> io::Result<()> {
         INGRESS_AND_EGRESS.into_iter().try_for_each(|direction| {
             match change(RTM_DELTFILTER, 0, &self.filter(port, direction)) {
-                Err(error) if NOTHING_TO_DETACH.iter().any(|code| has_errno(&error, *code)) => Ok(()),
+                Err(error)
+                    if NOTHING_TO_DETACH
+                        .iter()
+                        .any(|code| has_errno(&error, *code)) =>
+                {
+                    Ok(())
+                }
                 outcome => outcome,
             }
         })

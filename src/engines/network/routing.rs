@@ -182,7 +182,9 @@ pub(crate) fn links() -> Result<Vec<Link>, Problem> {
 
 /// The forwarded ports of this host's own addresses on which one of its programs listens.
 pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
-    let at_host = routing.servers_with_address_here().filter(|server| server.is_at_host);
+    let at_host = routing
+        .servers_with_address_here()
+        .filter(|server| server.is_at_host);
     let forwards = Vec::from_iter(at_host.flat_map(|server| &server.outside.forwards));
     if forwards.is_empty() {
         return Vec::new();

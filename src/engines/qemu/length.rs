@@ -29,8 +29,12 @@ pub(super) fn check_raw(file: &File) -> Result<(), Problem> {
 pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
     // A primary volume descriptor has the number of blocks at 80, and their size at 128.
     let is_primary = read_number(file, ISO_DESCRIPTOR, 1) == Some(1);
-    let volume_bytes =
-        || Some(read_number(file, ISO_DESCRIPTOR + 80, 4)? * read_number(file, ISO_DESCRIPTOR + 128, 2)?);
+    let volume_bytes = || {
+        Some(
+            read_number(file, ISO_DESCRIPTOR + 80, 4)?
+                * read_number(file, ISO_DESCRIPTOR + 128, 2)?,
+        )
+    };
     check(file, "ISO", if is_primary { volume_bytes() } else { None })
 }
 
@@ -84,7 +88,10 @@ fn end_by_mbr(file: &File) -> Option<u64> {
     });
     used_entries
         .filter_map(|entry| {
-            Some((read_number(file, entry + 8, 4)? + read_number(file, entry + 12, 4)?) * SECTOR_BYTES)
+            Some(
+                (read_number(file, entry + 8, 4)? + read_number(file, entry + 12, 4)?)
+                    * SECTOR_BYTES,
+            )
         })
         .max()
 }

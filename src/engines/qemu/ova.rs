@@ -119,10 +119,12 @@ impl<R: Read + Seek> Ova<'_, R> {
                 .collect(),
         };
         let member_range = |name: &String| {
-            self.members
-                .get(name)
-                .copied()
-                .ok_or_else(|| invalid(format!("the OVA lacks its part {}; {RETRY_ADVICE}", quoted(name))))
+            self.members.get(name).copied().ok_or_else(|| {
+                invalid(format!(
+                    "the OVA lacks its part {}; {RETRY_ADVICE}",
+                    quoted(name)
+                ))
+            })
         };
         let ranges = names.iter().map(member_range).collect::<Result<_, _>>()?;
         Ok(JoinedRanges(&mut self.archive, ranges))

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::call::Call;
 use super::failure::{Cause, Failure};
-use super::snapshots::{self, TAG, INCOMPLETE_TAG_PREFIX};
+use super::snapshots::{self, INCOMPLETE_TAG_PREFIX, TAG};
 use super::{Repository, holes};
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, failed, invalid};
@@ -110,7 +110,10 @@ impl Repository<'_> {
     fn mark_incomplete(&self, id: &str, point: RecoveryPointId) -> Result<(), Failure> {
         // Mark it as void by adding an empty snapshot. Removing it would need an exclusive lock and
         // the right to delete, and adding needs neither.
-        let tags = format!("--tag={TAG},{},{INCOMPLETE_TAG_PREFIX}{id}", snapshots::point_tag(point));
+        let tags = format!(
+            "--tag={TAG},{},{INCOMPLETE_TAG_PREFIX}{id}",
+            snapshots::point_tag(point)
+        );
         let call = Call::writing(&[
             "backup",
             "--force",

@@ -95,7 +95,8 @@ impl Call<'_> {
 impl Repository<'_> {
     /// Runs restic to its end, and passes each line of its output to `read`.
     pub(super) fn run(&self, call: &Call<'_>, read: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
-        let _writer = (call.writes && call.unlocks_as.is_none()).then(|| self.locks.register_writer());
+        let _writer =
+            (call.writes && call.unlocks_as.is_none()).then(|| self.locks.register_writer());
         let mut running = self.start(call)?;
         let mut output = Lines::of(running.0.stdout.take()).failed_to("read from restic")?;
         let mut errors = Lines::of(running.0.stderr.take()).failed_to("read from restic")?;

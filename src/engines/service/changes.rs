@@ -21,7 +21,8 @@ impl Service {
         session.accept()?;
         io::copy(&mut session.input(), &mut io::sink())
             .failed_to("wait for the end of the watch")?;
-        let change = session.cancel_on_disconnect(|context| watch.first_change(&volume, context))?;
+        let change =
+            session.cancel_on_disconnect(|context| watch.first_change(&volume, context))?;
         if let Some(change) = &change {
             tracing::info!("vps" = %server, "a server has changed during a command: {change}");
         }

@@ -52,8 +52,9 @@ impl Service {
             if self.pools.get(&pool)?.kind().engine() != EngineKind::Lxc {
                 return Err(invalid(MACHINES_NOT_SUPPORTED));
             }
-            let snapshot = session
-                .cancel_on_disconnect(|context| self.open_snapshot(&pool, (file.server, point), context))?;
+            let snapshot = session.cancel_on_disconnect(|context| {
+                self.open_snapshot(&pool, (file.server, point), context)
+            })?;
             return download::send(&GuestFiles::of_volume(snapshot.path())?, file, session);
         }
         if self.is_machine(file.server)? {

@@ -140,7 +140,11 @@ impl Filters {
     }
 
     /// Exempts INVITEs to these URIs from a server's blocked destinations for one minute.
-    pub(super) fn exempt_uris(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
+    pub(super) fn exempt_uris(
+        &self,
+        server_dir: &ServerDir,
+        uris: &[String],
+    ) -> Result<(), Problem> {
         if uris.is_empty() {
             return Ok(());
         }

@@ -125,8 +125,8 @@ impl Service {
                 })?;
                 self.send_archive(draft.path(), &manifest, session)
             }
-            RepositorySession::StoreState | RepositorySession::AppendState => {
-                session.cancel_on_disconnect(|context| {
+            RepositorySession::StoreState | RepositorySession::AppendState => session
+                .cancel_on_disconnect(|context| {
                     let repository = Repository::open(access, directory, None, context)?;
                     session.accept()?;
                     repository.store_state(
@@ -134,8 +134,7 @@ impl Service {
                         request == RepositorySession::AppendState,
                         || session.shut_down(Shutdown::Read),
                     )
-                })
-            }
+                }),
         }
     }
 

@@ -158,9 +158,9 @@ impl Service {
                 let assigned_addresses =
                     Vec::from_iter(definition.addresses().map(|config| config.address));
                 let names = NicNames::read(&server_dir.folder);
-                if repairer
-                    .record_poll(Losses::of(init.id(), &assigned_addresses, &names).unwrap_or_default())
-                {
+                if repairer.record_poll(
+                    Losses::of(init.id(), &assigned_addresses, &names).unwrap_or_default(),
+                ) {
                     network_losses::restore(server_dir, guest);
                     // The copy can answer from outside only from now on, so restart that timer.
                     alive_at = None;

@@ -32,7 +32,8 @@ impl Service {
             .pools()
             .into_iter()
             .map(|pool| (self.pools.get(&pool), pool));
-        let recorded = recorded.filter(|(store, pool)| store.is_ok() || split_image_pool(pool).is_some());
+        let recorded =
+            recorded.filter(|(store, pool)| store.is_ok() || split_image_pool(pool).is_some());
         let others = std::iter::once_with(|| self.pools.usable())
             .flatten()
             .map(|(pool, store)| (Ok(store), pool));

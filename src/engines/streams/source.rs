@@ -159,7 +159,9 @@ impl Write for OutgoingStream<'_> {
             }
             Some((length, hash)) if self.hasher.finalize() == hash => {
                 self.prefix = None;
-                self.transfer.connection.send_message(&Message::Start(length))?;
+                self.transfer
+                    .connection
+                    .send_message(&Message::Start(length))?;
             }
             Some(_) => {
                 self.differs = true;

@@ -215,7 +215,14 @@ impl EventLine {
     ) -> anyhow::Result<Self> {
         // The salt is zeroed, since with it a reader could test guesses of the text against the
         // hash.
-        let mut payload = vec![0; if part.class.is_erasable() { SALT_BYTES } else { 0 }];
+        let mut payload = vec![
+            0;
+            if part.class.is_erasable() {
+                SALT_BYTES
+            } else {
+                0
+            }
+        ];
         payload.extend(codec::encode(visible)?);
         Ok(Self {
             schema: visible.schema(),
@@ -233,7 +240,11 @@ impl EventLine {
     /// Marks the line of an expiring event as not sealed, and removes the salt from its payload, as
     /// if it were stored in the class of its kind.
     pub(super) fn unproven(self) -> Self {
-        let unsalted = self.payload.get(2 * SALT_BYTES..).unwrap_or_default().to_owned();
+        let unsalted = self
+            .payload
+            .get(2 * SALT_BYTES..)
+            .unwrap_or_default()
+            .to_owned();
         Self {
             payload: unsalted,
             sealed: Some(false),

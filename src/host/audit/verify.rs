@@ -426,7 +426,8 @@ impl<'a> Reader<'a> {
             }
         }
         if let Event::Membership(MembershipEvent::ClusterForced(forced)) = &event {
-            self.previous_cluster.take_if(|previous| *previous == forced.previous);
+            self.previous_cluster
+                .take_if(|previous| *previous == forced.previous);
         }
         self.last = Some(position);
         self.entries.as_mut().map_or(Ok(()), |entries| {

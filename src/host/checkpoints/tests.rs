@@ -96,7 +96,10 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     };
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
-    assert!(have_same_state(&Checkpoints::open(&data.0).1, &Folded::default()));
+    assert!(have_same_state(
+        &Checkpoints::open(&data.0).1,
+        &Folded::default()
+    ));
     save();
     let length = fs::metadata(path.join("db")).expect("sled's file").len();
     fs::write(
@@ -104,7 +107,10 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
         vec![0x5a; usize::try_from(length).expect("a small file")],
     )
     .expect("it is damaged");
-    assert!(have_same_state(&Checkpoints::open(&data.0).1, &Folded::default()));
+    assert!(have_same_state(
+        &Checkpoints::open(&data.0).1,
+        &Folded::default()
+    ));
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
     fs::write(&path, b"a file").expect("a file stands there");
@@ -122,7 +128,10 @@ fn a_start_that_died_while_opening_is_not_repeated() {
         .save(&state)
         .expect("it is written");
     fs::write(data.0.join(OPENING_MARKER), b"").expect("the mark stands");
-    assert!(have_same_state(&Checkpoints::open(&data.0).1, &Folded::default()));
+    assert!(have_same_state(
+        &Checkpoints::open(&data.0).1,
+        &Folded::default()
+    ));
     assert!(!data.0.join(OPENING_MARKER).exists());
 }
 
@@ -226,7 +235,10 @@ fn most_attacks_are_written_once_and_read_again() {
         (part_files(&data.0).len(), Some(modified_at(first))),
         (2, at)
     );
-    assert!(have_same_state(&checkpoints.read(&folded.views.parts()), &folded));
+    assert!(have_same_state(
+        &checkpoints.read(&folded.views.parts()),
+        &folded
+    ));
     drop(checkpoints);
     assert!(have_same_state(&Checkpoints::open(&data.0).1, &folded));
     fs::write(first, b"damaged").expect("it is damaged");

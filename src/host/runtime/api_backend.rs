@@ -230,7 +230,10 @@ impl Reads for ApiBackend {
                 self.host.state.forget(ticket);
                 return None;
             }
-            let (index, hash) = tokio::time::timeout(DRIVER_ANSWER_TIMEOUT, hash).await.ok()?.ok()?;
+            let (index, hash) = tokio::time::timeout(DRIVER_ANSWER_TIMEOUT, hash)
+                .await
+                .ok()?
+                .ok()?;
             Some(StateHash { index, hash })
         }
         .boxed()

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use actuators::fetch::{FetchError, Fetched, Fetcher, Reason, FetchRequest};
+use actuators::fetch::{FetchError, FetchRequest, Fetched, Fetcher, Reason};
 use api::ports::LicenseFetchError;
 use hyper::StatusCode;
 use projections::license::MAX_FILE_BYTES;

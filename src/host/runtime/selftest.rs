@@ -34,8 +34,8 @@ use log_format::event::{PortRange, ProtectionTested, TestOutcome, Text};
 use log_format::ids::{CommandId, HostId};
 use node::HostOverview;
 use node::wire::{
-    MAX_SYSTEMS_PER_QUESTION, Question, SystemAnswer, TestRequest, decode_answers, decode_report, encode_answers,
-    encode_report,
+    MAX_SYSTEMS_PER_QUESTION, Question, SystemAnswer, TestRequest, decode_answers, decode_report,
+    encode_answers, encode_report,
 };
 use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
 use projections::host_status::{Presence, ProtectionTest, TestedSystem};
@@ -241,7 +241,10 @@ impl SelfTest {
             .zip(&candidates)
             .map(|(number, chunk)| (number, chunk.system))
             .collect();
-        for (systems, chunk) in numbered.chunks(MAX_SYSTEMS_PER_QUESTION).zip(candidates.chunks(MAX_SYSTEMS_PER_QUESTION)) {
+        for (systems, chunk) in numbered
+            .chunks(MAX_SYSTEMS_PER_QUESTION)
+            .zip(candidates.chunks(MAX_SYSTEMS_PER_QUESTION))
+        {
             for tested in rounds::test(&mut actions, systems).await? {
                 let is_expected = chunk
                     .iter()
@@ -451,16 +454,22 @@ impl TestActions for LiveActions {
 
     async fn drop(&mut self, source: SocketAddr) -> Result<(), String> {
         let firewall_handle = self.firewall_handle.clone();
-        flatten_join_result(tokio::task::spawn_blocking(move || firewall_handle.probe(source, DROPPED_FOR)).await)
+        flatten_join_result(
+            tokio::task::spawn_blocking(move || firewall_handle.probe(source, DROPPED_FOR)).await,
+        )
     }
 
     async fn lift(&mut self, source: SocketAddr) -> Result<(), String> {
         let firewall_handle = self.firewall_handle.clone();
-        flatten_join_result(tokio::task::spawn_blocking(move || firewall_handle.end_probe(source)).await)
+        flatten_join_result(
+            tokio::task::spawn_blocking(move || firewall_handle.end_probe(source)).await,
+        )
     }
 }
 
-fn flatten_join_result<E: ToString>(joined: Result<Result<(), E>, tokio::task::JoinError>) -> Result<(), String> {
+fn flatten_join_result<E: ToString>(
+    joined: Result<Result<(), E>, tokio::task::JoinError>,
+) -> Result<(), String> {
     joined
         .map_err(|error| error.to_string())?
         .map_err(|error| error.to_string())

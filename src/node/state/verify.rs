@@ -50,7 +50,9 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
                 .any(|recorded| matches!(recorded.event, Event::Erased(_)));
         };
         match fold(history, &mut folded, header.last, &mut note_erased_events) {
-            Ok(()) if is_same(folded, &saved, is_whole && has_all_attacks(&header)) => verified.folded += 1,
+            Ok(()) if is_same(folded, &saved, is_whole && has_all_attacks(&header)) => {
+                verified.folded += 1
+            }
             Ok(()) => verified
                 .problems
                 .push(format!("the saved state {name} is not the fold of the log")),

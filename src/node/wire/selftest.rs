@@ -131,7 +131,8 @@ pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
         source: socket(&entry.address, entry.port),
         refusal: entry.refusal.clone(),
     };
-    (message.systems.len() <= MAX_SYSTEMS_PER_QUESTION).then(|| message.systems.iter().map(to_answer).collect())
+    (message.systems.len() <= MAX_SYSTEMS_PER_QUESTION)
+        .then(|| message.systems.iter().map(to_answer).collect())
 }
 
 /// Encodes the progress of a host's self-test, or why none was started.
@@ -245,7 +246,9 @@ mod tests {
         for request in [ask, TestRequest::Start, TestRequest::Show] {
             assert_eq!(TestRequest::decode(&request.encode()), Some(request));
         }
-        let many = (0..).zip([systems[0].1; MAX_SYSTEMS_PER_QUESTION + 1]).collect();
+        let many = (0..)
+            .zip([systems[0].1; MAX_SYSTEMS_PER_QUESTION + 1])
+            .collect();
         let many = TestRequest::Ask(Question {
             token: [7; 16],
             round: 1,

@@ -17,7 +17,7 @@ use super::super::prng::Prng;
 use super::super::rtp::{self, PACKET_TIME};
 use super::super::sdp;
 use super::super::wire::{text, values};
-use super::{FIRST_WAIT, Nonce, PhoneOptions, MAX_TRANSMISSIONS, USER_AGENT};
+use super::{FIRST_WAIT, MAX_TRANSMISSIONS, Nonce, PhoneOptions, USER_AGENT};
 
 /// How much longer than planned a callee talks if no BYE comes.
 const OVERTIME: Duration = Duration::from_secs(5);

@@ -159,7 +159,9 @@ impl Phone {
         }
         match &mut self.state {
             State::Waiting { until } if *until <= now => datagrams.push(self.ask(Proof::None, now)),
-            State::Asking(pending) if pending.again_at <= now && pending.sent < MAX_TRANSMISSIONS => {
+            State::Asking(pending)
+                if pending.again_at <= now && pending.sent < MAX_TRANSMISSIONS =>
+            {
                 pending.again_at = now.after(FIRST_WAIT * 2_u32.saturating_pow(pending.sent));
                 pending.sent += 1;
                 datagrams.push(pending.datagram.clone());

@@ -195,7 +195,10 @@ struct Handset {
     heard: u64,
 }
 
-fn phone_sockets(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocket>, OfficeError> {
+fn phone_sockets(
+    options: &OfficeOptions,
+    calls: Option<Calls>,
+) -> Result<Vec<PhoneSocket>, OfficeError> {
     if options.phones > MAX_PHONES {
         return Err(OfficeError::Phones(options.phones));
     }

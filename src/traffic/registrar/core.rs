@@ -25,7 +25,7 @@ use sip::{Credentials, Message, digest};
 use super::super::prng::Prng;
 use super::super::{sdp, wire};
 use super::nonces::{NonceState, Nonces};
-use super::{MAX_ACCOUNTS, Incident, RegistrarOptions, RegistrarStats, UnknownUser, WrongPassword};
+use super::{Incident, MAX_ACCOUNTS, RegistrarOptions, RegistrarStats, UnknownUser, WrongPassword};
 
 /// The maximum number of sources whose rejections are counted; later ones are not. A demo has a few
 /// dozen.

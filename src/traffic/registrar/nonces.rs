@@ -91,6 +91,9 @@ mod tests {
         }
         assert_eq!(nonces.state_of(&first, Timestamp::ZERO), NonceState::Stale);
         assert_eq!(nonces.state_of(&second, Timestamp::ZERO), NonceState::Fresh);
-        assert_eq!((nonces.order.len(), nonces.expiry.len()), (MAX_NONCES, MAX_NONCES));
+        assert_eq!(
+            (nonces.order.len(), nonces.expiry.len()),
+            (MAX_NONCES, MAX_NONCES)
+        );
     }
 }

@@ -195,7 +195,9 @@ impl RegistrarServer {
                 at: clock::now(),
             };
             self.record(arrival.at, (source, port.local), datagram);
-            if !lock_ignoring_poison(&port.probes).observe(datagram) && !self.pass(port, arrival, datagram) {
+            if !lock_ignoring_poison(&port.probes).observe(datagram)
+                && !self.pass(port, arrival, datagram)
+            {
                 self.answer(port, arrival, datagram, on_report);
             }
         }
@@ -207,7 +209,8 @@ impl RegistrarServer {
     /// Forwards a message of a call to the call's other phone. Returns false if it belongs to no
     /// call.
     fn pass(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
-        let Some((message, phone)) = lock_ignoring_poison(&port.calls).pass(arrival, datagram) else {
+        let Some((message, phone)) = lock_ignoring_poison(&port.calls).pass(arrival, datagram)
+        else {
             return false;
         };
         self.record(clock::now(), (port.local, phone), &message);
@@ -223,7 +226,8 @@ impl RegistrarServer {
         on_report: &(impl Fn(Report) + Sync),
     ) {
         let handled = lock_ignoring_poison(&self.registrar).handle(arrival, datagram);
-        let connect = |callee| lock_ignoring_poison(&port.calls).connect(datagram, arrival.source, callee);
+        let connect =
+            |callee| lock_ignoring_poison(&port.calls).connect(datagram, arrival.source, callee);
         if handled.callee.and_then(connect).is_some() && self.pass(port, arrival, datagram) {
             return;
         }

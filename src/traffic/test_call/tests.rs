@@ -124,7 +124,8 @@ fn answer(
         return vec![challenge];
     };
     let branch = text(request.branch());
-    if credentials.nonce != Some(b"2") || !digest::matches_password(&credentials, PASSWORD, &method) {
+    if credentials.nonce != Some(b"2") || !digest::matches_password(&credentials, PASSWORD, &method)
+    {
         requests.push((branch, "wrong password".to_owned()));
         return vec![challenge];
     }

@@ -24,10 +24,7 @@ fn a_new_host_takes_at_most_64_mb_with_its_spares_and_its_reserve() {
     });
     assert!(cluster.term(0).success());
     let bytes = bytes_of(&data);
-    assert!(
-        bytes <= MAX_BYTES,
-        "the data directory takes {bytes} bytes"
-    );
+    assert!(bytes <= MAX_BYTES, "the data directory takes {bytes} bytes");
 }
 
 fn spares(folder: &Path) -> usize {

@@ -98,7 +98,11 @@ fn a_witness_is_the_third_vote_and_never_has_the_authoritys_key() {
         pools.contains("second") && !pools.contains("witness"),
         "{pools}"
     );
-    assert!(cluster.output_text(1, &["doctor"]).contains("needs no pool"));
+    assert!(
+        cluster
+            .output_text(1, &["doctor"])
+            .contains("needs no pool")
+    );
 
     cluster.kill9(0);
     wait_until("the other host leads", || {
@@ -201,7 +205,11 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
         ])),
         ""
     );
-    assert!(cluster.output_text(0, &["doctor"]).contains("good     secrets"));
+    assert!(
+        cluster
+            .output_text(0, &["doctor"])
+            .contains("good     secrets")
+    );
 
     let exposed_files = ["host.key", "ca.key", "palisade.toml", "data/metrics-token"];
     for name in exposed_files.iter() {

@@ -35,7 +35,9 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     cluster.kill9(leader);
     cluster.restart(lost);
     wait_until("the host is refused and exits", || {
-        cluster.exit_status(lost).is_some_and(|status| !status.success())
+        cluster
+            .exit_status(lost)
+            .is_some_and(|status| !status.success())
     });
     assert!(
         cluster
@@ -100,7 +102,9 @@ fn a_host_with_a_truncated_log_refuses_to_start() {
     for _ in 0..2 {
         cluster.restart(0);
         wait_until("the host exits", || {
-            cluster.exit_status(0).is_some_and(|status| !status.success())
+            cluster
+                .exit_status(0)
+                .is_some_and(|status| !status.success())
         });
     }
     let log = cluster.log(0);

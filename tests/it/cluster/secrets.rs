@@ -112,7 +112,9 @@ fn passwords_survive_a_forced_recovery_and_a_lost_key_is_reported() {
     fs::rename(&key, &backup).unwrap();
     cluster.restart(0);
     wait_until("the doctor reports it", || {
-        cluster.output_text(0, &["doctor"]).contains("restore secrets.key")
+        cluster
+            .output_text(0, &["doctor"])
+            .contains("restore secrets.key")
     });
     cluster.sign_in(0, ADA, None).unwrap_err();
     fs::rename(&backup, &key).unwrap();

@@ -114,8 +114,7 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
 
 /// Returns the headers of the new session's requests.
 pub(super) fn sign_in(cluster: &Cluster, host: usize) -> String {
-    let body =
-        serde_json::json!({ "password": cluster.output_text(host, &["user", "one-time-password"]) });
+    let body = serde_json::json!({ "password": cluster.output_text(host, &["user", "one-time-password"]) });
     headers_of(&send(
         cluster,
         host,

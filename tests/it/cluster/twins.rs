@@ -81,7 +81,9 @@ fn assert_copy_refused(cluster: &mut Cluster, reason: &str) {
     let before = cluster.log(COPY).len();
     cluster.restart(COPY);
     wait_until("the copy exits", || {
-        cluster.exit_status(COPY).is_some_and(|status| !status.success())
+        cluster
+            .exit_status(COPY)
+            .is_some_and(|status| !status.success())
     });
     let new_log = &cluster.log(COPY)[before..];
     assert!(

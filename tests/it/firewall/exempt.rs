@@ -67,7 +67,10 @@ fn exempt_addresses_get_through_after_any_changes() {
         );
         for seed in 0..HISTORIES {
             let mut prng = Prng::new(seed);
-            let exempt = [one_of(&mut prng, &PEER_ADDRESSES), one_of(&mut prng, &PEER_ADDRESSES)];
+            let exempt = [
+                one_of(&mut prng, &PEER_ADDRESSES),
+                one_of(&mut prng, &PEER_ADDRESSES),
+            ];
             let never_block: BTreeSet<IpNet> = exempt
                 .map(|address| IpNet::from(address.parse::<IpAddr>().unwrap()))
                 .into();

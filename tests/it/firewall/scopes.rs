@@ -140,8 +140,20 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
             "ingress",
         ]);
         for (working, guesser, system, other, family) in [
-            ("10.77.0.2:6001", "10.77.0.2:6002", LOCAL_ADDRESSES[0], "10.77.0.9", 4),
-            ("[fd77::2]:6001", "[fd77::3]:6001", LOCAL_ADDRESSES[1], "fd77::9", 6),
+            (
+                "10.77.0.2:6001",
+                "10.77.0.2:6002",
+                LOCAL_ADDRESSES[0],
+                "10.77.0.9",
+                4,
+            ),
+            (
+                "[fd77::2]:6001",
+                "[fd77::3]:6001",
+                LOCAL_ADDRESSES[1],
+                "fd77::9",
+                6,
+            ),
         ] {
             let phone: SocketAddr = working.parse().unwrap();
             let system = ip(system);

@@ -123,7 +123,9 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
             }
             assert_eq!(drops(&mut firewall, set), before);
         }
-        let flooded = LOCAL_ADDRESSES.map(|system| (ip(system), NOW.after(HOUR))).into();
+        let flooded = LOCAL_ADDRESSES
+            .map(|system| (ip(system), NOW.after(HOUR)))
+            .into();
         let allowed = ["10.77.0.4/32", "fd77::4/128"]
             .map(|net| net.parse().unwrap())
             .into();

@@ -119,7 +119,12 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
         lab.run(line);
     }
     assert_eq!(
-        differences(&identity_after(&lab, Host1, "server clone pbx twin", "twin")),
+        differences(&identity_after(
+            &lab,
+            Host1,
+            "server clone pbx twin",
+            "twin"
+        )),
         5
     );
     for dataset in ["vault", "cloud"] {

@@ -128,7 +128,10 @@ impl Machines {
             [Host2, Host1]
         };
         assert_eq!(
-            (self.wait_until_it_counts(hosts[0]), count(&self.folder(hosts[1]))),
+            (
+                self.wait_until_it_counts(hosts[0]),
+                count(&self.folder(hosts[1]))
+            ),
             (self.boot, None)
         );
         hosts

@@ -253,8 +253,11 @@ impl Machine {
             }
             3 => lchown(path, Some(self.one_of(&OWNERS)), Some(self.one_of(&OWNERS))).unwrap(),
             4 if !metadata.is_symlink() => {
-                fs::set_permissions(path, Permissions::from_mode(self.random_below(0o10_000) as u32))
-                    .unwrap();
+                fs::set_permissions(
+                    path,
+                    Permissions::from_mode(self.random_below(0o10_000) as u32),
+                )
+                .unwrap();
             }
             // Only the inode's ctime shows this change.
             5 if metadata.is_file() => {

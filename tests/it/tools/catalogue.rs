@@ -119,8 +119,8 @@ const fn honest(tool: Tool, transport: &'static str, line: &'static str) -> Row 
 /// A known attack tool's User-Agent: soft-blocked at the first packet, blocked once the source
 /// address is proven.
 const BY_USER_AGENT: (Rule, Evidence) = (BlockedUserAgent, Unproven);
-/// Like [`BY_USER_AGENT`], for tools that are recognised by the form of their messages, or by a name that
-/// is not on the blocklist.
+/// Like [`BY_USER_AGENT`], for tools that are recognised by the form of their messages, or by a
+/// name that is not on the blocklist.
 const BY_FINGERPRINT: (Rule, Evidence) = (ToolFingerprint, Unproven);
 
 /// Runs that must be reported.
@@ -147,7 +147,13 @@ pub(super) const ATTACKS: &[Row] = &[
         BY_USER_AGENT,
         SoftBlock,
     ),
-    row(Sipvicious, "UDP v6", "svmap -6 fd77::11", BY_USER_AGENT, SoftBlock),
+    row(
+        Sipvicious,
+        "UDP v6",
+        "svmap -6 fd77::11",
+        BY_USER_AGENT,
+        SoftBlock,
+    ),
     row(
         RenamedSipvicious,
         "UDP v4",

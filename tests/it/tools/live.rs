@@ -68,7 +68,8 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
 
     let _challenging = Kamailio::start(&network, DemoNamespace::Host1, Policy::ChallengeAsAsterisk);
     let _telling = Kamailio::start(&network, DemoNamespace::Host2, Policy::NotFound);
-    let _names_and_files = start_dns_and_tftp(&network, DemoNamespace::Host1, toolbox.folder.path());
+    let _names_and_files =
+        start_dns_and_tftp(&network, DemoNamespace::Host1, toolbox.folder.path());
     let mut recorder = Recorder::start(&network);
     let runs = office_rows.iter().map(|row| (&office, *row));
     toolbox.run_all(runs.chain(attackers.iter().map(|(guest, row)| (guest, *row))));

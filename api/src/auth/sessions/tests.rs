@@ -87,7 +87,8 @@ fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes
 fn a_session_of_the_log_has_the_time_that_is_left_of_it_and_stays_ended() {
     let now = Instant::now();
     let resumes = |sessions: &mut Sessions, [used, elapsed]: [u32; 2]| {
-        let [used_at, clock] = [used, elapsed].map(|minutes| START_TIME.after(SECOND * 60 * minutes));
+        let [used_at, clock] =
+            [used, elapsed].map(|minutes| START_TIME.after(SECOND * 60 * minutes));
         let logged = LoginSession::of_log(
             CredentialKind::Session,
             record(0, HostId::new(2)),

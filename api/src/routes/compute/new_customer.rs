@@ -31,7 +31,8 @@ use super::images::find_source;
 use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
 use super::{
-    MAX_NAME_LENGTH, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by,
+    MAX_NAME_LENGTH, await_task, find_host, is_auto, request_missing_bridge_reports,
+    task_started_by,
 };
 use crate::app::App;
 use crate::credentials;

@@ -429,7 +429,11 @@ async fn greetings_must_match_the_certificate_and_the_cluster() {
     let mut bulk = hello(2);
     bulk.channel = Channel::Bulk;
     for greeting in [hello(3), other_cluster, newer, bulk] {
-        let one = Node::start(1, [(2, unused_address()), (3, unused_address())], authority.tls(1));
+        let one = Node::start(
+            1,
+            [(2, unused_address()), (3, unused_address())],
+            authority.tls(1),
+        );
         refused(&authority.tls(2), 2, greeting, one).await;
     }
 }
@@ -437,7 +441,11 @@ async fn greetings_must_match_the_certificate_and_the_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_from_another_host_ends_the_connection() {
     let authority = Authority::new();
-    let mut one = Node::start(1, [(2, unused_address()), (3, unused_address())], authority.tls(1));
+    let mut one = Node::start(
+        1,
+        [(2, unused_address()), (3, unused_address())],
+        authority.tls(1),
+    );
     let mut two = greeted(&authority, 2, &mut one).await;
     let honest = frame::encode(&raft(host(2), 5)).unwrap();
     two.write_all(&honest).await.unwrap();

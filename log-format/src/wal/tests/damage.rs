@@ -338,7 +338,9 @@ fn a_full_disk_costs_the_reserve_before_it_costs_a_batch() {
         low_percent: 0,
     };
     for is_idle in [false, true] {
-        let disk = Arc::new(MemoryDisk::with_capacity(2 * SMALL_FILE_BYTES + BLOCK_BYTES));
+        let disk = Arc::new(MemoryDisk::with_capacity(
+            2 * SMALL_FILE_BYTES + BLOCK_BYTES,
+        ));
         let mut wal = create(&disk);
         let reserve = Reserve::new(Arc::clone(&disk), Path::new(DATA), limits);
         assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);

@@ -67,13 +67,16 @@ impl SipCheck {
     }
 
     fn is_due(&self, now: Duration) -> bool {
-        if self.round.is_some() || !(self.status == ServerStatus::Healthy || self.is_in_doubt_after_answering()) {
+        if self.round.is_some()
+            || !(self.status == ServerStatus::Healthy || self.is_in_doubt_after_answering())
+        {
             return false;
         }
         let Some((ended_at, number)) = self.ended else {
             return true;
         };
-        let uses_first_pauses = number == 0 || !self.has_answered || self.is_in_doubt_after_answering();
+        let uses_first_pauses =
+            number == 0 || !self.has_answered || self.is_in_doubt_after_answering();
         let pause = if uses_first_pauses {
             FIRST_PAUSES.get(number).unwrap_or(&QUIET_PAUSE)
         } else {
@@ -129,7 +132,9 @@ impl SipChecks {
             check.status = status_of(&check.target);
             let Some(round) = check.round else { continue };
             let is_healthy = check.status == ServerStatus::Healthy;
-            if check.is_in_doubt_after_answering() || (is_healthy && now < round.began + ROUND_LASTS) {
+            if check.is_in_doubt_after_answering()
+                || (is_healthy && now < round.began + ROUND_LASTS)
+            {
                 if round.asked_at + REPEAT_INTERVAL <= now {
                     check.round = Some(Round {
                         asked_at: now,
@@ -152,8 +157,12 @@ impl SipChecks {
         let due = self.checks.values_mut().filter(|check| check.is_due(now));
         // New servers go first during a burst. Afterwards the second rounds must keep up with them.
         let prefers_new = self.next_round + ROUND_INTERVAL <= now + BURST;
-        let check =
-            due.max_by_key(|check| (check.is_in_doubt_after_answering(), check.ended.is_none() == prefers_new))?;
+        let check = due.max_by_key(|check| {
+            (
+                check.is_in_doubt_after_answering(),
+                check.ended.is_none() == prefers_new,
+            )
+        })?;
         check.round = Some(Round {
             began: now,
             asked_at: now,

@@ -117,7 +117,8 @@ impl SourceSide {
             let server = self.servers.get(&local.server)?;
             let questions = server.listening?.questions;
             let is_claimed = now < local.gate.claimed_at + ASK_INTERVAL;
-            let is_due = questions < DUPLICATE_PROBES && !is_claimed && server.has_waited_for_answer(now);
+            let is_due =
+                questions < DUPLICATE_PROBES && !is_claimed && server.has_waited_for_answer(now);
             is_due.then_some((Reverse(questions), server.asked_at))
         };
         let (_, next) = local_servers

@@ -36,7 +36,8 @@ const AGENT_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 /// How often the server is probed, if the budget allows, and how long an answer is awaited.
 const ARP_INTERVAL: Duration = Duration::from_millis(400);
 /// The probe interval for a long-silent server, and the silence after which it applies.
-const SLOW_INTERVAL_AND_SILENCE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30));
+const SLOW_INTERVAL_AND_SILENCE: (Duration, Duration) =
+    (Duration::from_secs(5), Duration::from_secs(30));
 /// The number of unanswered probes after which a server can count as silent.
 const MISSES_FOR_SILENCE: usize = 3;
 
@@ -203,7 +204,8 @@ impl StandbySide {
     /// The networks on which something depends on every answer of the gateway.
     pub(super) fn urgent_networks(&self, now: Duration) -> BTreeSet<&str> {
         let is_urgent = |server: &&Server| {
-            server.order.mode != WatchMode::Replace && now < server.unanswered_since + SLOW_INTERVAL_AND_SILENCE.1
+            server.order.mode != WatchMode::Replace
+                && now < server.unanswered_since + SLOW_INTERVAL_AND_SILENCE.1
         };
         self.servers
             .values()

@@ -109,7 +109,10 @@ impl Accounts {
         if token_rights.lacks_second_factor {
             findings.push(Found::SecondFactorMissing);
         }
-        if is_of_system(privilege) && customer != SYSTEM && !OWN_SYSTEM_PRIVILEGES.contains(&privilege) {
+        if is_of_system(privilege)
+            && customer != SYSTEM
+            && !OWN_SYSTEM_PRIVILEGES.contains(&privilege)
+        {
             findings.push(Found::OnlyInSystem);
         }
         findings.push(if user_rights.reaches(customer) {

@@ -108,8 +108,9 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
                 .sessions
                 .iter()
                 .filter(|id| !model.sessions.has_ended(**id));
-            let is_allowed = open_sessions
-                .all(|id| rights.may_manage_session_of(&model.accounts, model.sessions.user_of(*id)));
+            let is_allowed = open_sessions.all(|id| {
+                rights.may_manage_session_of(&model.accounts, model.sessions.user_of(*id))
+            });
             allow(is_allowed, "you may not end the sessions of this user")
         }
         // The rules of these commands check the rights, which depend on the user concerned.

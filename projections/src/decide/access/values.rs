@@ -112,8 +112,9 @@ pub(super) fn check_name(name: &str) -> Result<(), Refused> {
     if has_form && name.len() <= MAX_NAME_BYTES {
         return Ok(());
     }
-    let advice =
-        format!("is not a name; use up to {MAX_NAME_BYTES} of a-z, 0-9 and hyphens, as in city-bank");
+    let advice = format!(
+        "is not a name; use up to {MAX_NAME_BYTES} of a-z, 0-9 and hyphens, as in city-bank"
+    );
     Err(Refused::invalid("name", name, advice))
 }
 

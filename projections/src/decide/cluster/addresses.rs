@@ -7,7 +7,7 @@ use log_format::event::{AddressChange, Event, HostRenumbered, HostRole};
 use log_format::ids::Origin;
 use log_format::time::Timestamp;
 
-use super::hosts::{MAX_ADDRESSES_OF_HOST, require_own_report, release_events};
+use super::hosts::{MAX_ADDRESSES_OF_HOST, release_events, require_own_report};
 use crate::address::{canonical, special_meaning};
 use crate::decide::{Model, Rejection};
 

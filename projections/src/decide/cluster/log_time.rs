@@ -74,7 +74,12 @@ impl LogTime {
 
     /// Adjusts the end times in a decision's events, so that the requested durations hold in real
     /// time.
-    pub(in crate::decide) fn adjust_end_times(self, events: &mut [Event], command: &CommandBody, now: Times) {
+    pub(in crate::decide) fn adjust_end_times(
+        self,
+        events: &mut [Event],
+        command: &CommandBody,
+        now: Times,
+    ) {
         if self.ahead.is_none() || !now.is_log_ahead() {
             return;
         }

@@ -107,7 +107,8 @@ impl Window {
     }
 
     fn add(&mut self, second: u64, tally: Tally) {
-        self.buckets.retain(|bucket| is_in_window(bucket.second, second));
+        self.buckets
+            .retain(|bucket| is_in_window(bucket.second, second));
         match self.buckets.back_mut() {
             Some(bucket) if bucket.second == second => bucket.tally = bucket.tally.and(tally),
             Some(_) | None => self.buckets.push_back(Bucket { second, tally }),

@@ -145,7 +145,8 @@ impl Feed {
         let before = self.file.filter(|file| self.asked_at <= file.at)?.entries;
         let smaller = before.min(entries);
         let larger = before.max(entries);
-        let is_suspicious = larger > SMALL_FEED_ENTRIES && smaller.saturating_mul(MAX_CHANGE_FACTOR) < larger;
+        let is_suspicious =
+            larger > SMALL_FEED_ENTRIES && smaller.saturating_mul(MAX_CHANGE_FACTOR) < larger;
         is_suspicious.then(|| {
             format!("it had {before} entries and now has {entries}; check the list, and refresh the feed if that is right")
         })

@@ -140,7 +140,8 @@ fn releases(
     cause: &ReleaseCause,
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
-    let blocked_networks: BTreeSet<IpNet> = blocked_networks_containing(model, source, at).collect();
+    let blocked_networks: BTreeSet<IpNet> =
+        blocked_networks_containing(model, source, at).collect();
     let is_listed = model.addresses.is_listed(source, at) || !blocked_networks.is_empty();
     let released = DenylistEvent::AddressReleased(AddressReleased {
         source,
@@ -161,7 +162,11 @@ fn releases(
 }
 
 /// The temporarily blocked networks that contain an address.
-fn blocked_networks_containing(model: &Model, address: IpAddr, at: Timestamp) -> impl Iterator<Item = IpNet> {
+fn blocked_networks_containing(
+    model: &Model,
+    address: IpAddr,
+    at: Timestamp,
+) -> impl Iterator<Item = IpNet> {
     let covering = model
         .addresses
         .blocks

@@ -22,7 +22,10 @@ struct StoredUrl<'a> {
     sealed: Option<&'a Sealed>,
 }
 
-fn stored_urls<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = StoredUrl<'a>> {
+fn stored_urls<'a>(
+    settings: &'a Settings,
+    feeds: &'a Feeds,
+) -> impl Iterator<Item = StoredUrl<'a>> {
     let webhook = StoredUrl {
         feed: None,
         url: &settings.webhook,

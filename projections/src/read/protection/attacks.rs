@@ -418,7 +418,8 @@ impl AttackRow {
 /// The total size of User-Agent, account and first line. The first two are also stored in their
 /// displayed form.
 fn text_bytes([agent, account, line]: [&[u8]; 3]) -> u64 {
-    let display_bytes = TextFilter::extra_display_bytes(agent) + TextFilter::extra_display_bytes(account);
+    let display_bytes =
+        TextFilter::extra_display_bytes(agent) + TextFilter::extra_display_bytes(account);
     (agent.len() + account.len() + line.len() + display_bytes) as u64
 }
 

@@ -211,7 +211,11 @@ impl DenylistView {
             );
         }
         let is_sheltered = !self.blocks.blocks(address).is_empty() && self.is_allowed(address);
-        set(&mut self.order.allowed_blocked_addresses, address, is_sheltered);
+        set(
+            &mut self.order.allowed_blocked_addresses,
+            address,
+            is_sheltered,
+        );
     }
 
     pub(super) fn put_denied(&mut self, network: IpNet, denied: Denied) {
@@ -266,17 +270,25 @@ impl DenylistView {
         let addresses: Vec<IpAddr> = self.blocks.addresses_within(network).collect();
         for address in addresses {
             let is_sheltered = self.is_allowed(address);
-            set(&mut self.order.allowed_blocked_addresses, address, is_sheltered);
+            set(
+                &mut self.order.allowed_blocked_addresses,
+                address,
+                is_sheltered,
+            );
         }
         let denied = self.denied.within(network, BEFORE_ANY_END);
-        let denied = denied.map(|(denied, row)| (denied, !self.is_in_force(denied, row.by, BEFORE_ANY_END)));
+        let denied =
+            denied.map(|(denied, row)| (denied, !self.is_in_force(denied, row.by, BEFORE_ANY_END)));
         for (denied, is_overridden) in denied.collect::<Vec<_>>() {
             set(&mut self.order.overridden, denied, is_overridden);
         }
     }
 
     fn is_allowed(&self, address: IpAddr) -> bool {
-        self.allowed.covering(address, BEFORE_ANY_END).next().is_some()
+        self.allowed
+            .covering(address, BEFORE_ANY_END)
+            .next()
+            .is_some()
     }
 
     /// A row by its key, even if it has ended.
@@ -337,7 +349,12 @@ impl DenylistView {
         as_of: LogIndex,
         now: Timestamp,
     ) -> Option<Found<IpNet>> {
-        let since = |network: IpNet| Some((self.denied.get(&network, BEFORE_ANY_END)?.detail.since, network));
+        let since = |network: IpNet| {
+            Some((
+                self.denied.get(&network, BEFORE_ANY_END)?.detail.since,
+                network,
+            ))
+        };
         let is_later = |network: &IpNet| {
             self.denied
                 .get(network, BEFORE_ANY_END)
@@ -360,7 +377,8 @@ impl DenylistView {
         as_of: LogIndex,
         now: Timestamp,
     ) -> Option<Found<IpNet>> {
-        let since = |network: IpNet| Some((self.allowed.get(&network, BEFORE_ANY_END)?.since, network));
+        let since =
+            |network: IpNet| Some((self.allowed.get(&network, BEFORE_ANY_END)?.since, network));
         let is_later = |network: &IpNet| {
             self.allowed
                 .get(network, BEFORE_ANY_END)

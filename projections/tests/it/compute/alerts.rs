@@ -109,7 +109,8 @@ fn every_kind_has_a_row() {
 
 #[test]
 fn every_kind_is_raised_by_its_cause_and_ended_by_its_cure() {
-    let failed = rows().filter(|row| std::panic::catch_unwind(|| check_cause_and_cure(*row)).is_err());
+    let failed =
+        rows().filter(|row| std::panic::catch_unwind(|| check_cause_and_cure(*row)).is_err());
     assert_eq!(
         Vec::from_iter(failed.map(|(kind, ..)| kind.name())),
         [""; 0],

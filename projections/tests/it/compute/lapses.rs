@@ -231,7 +231,10 @@ fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
         },
     );
     cluster.world.pass(22);
-    assert_eq!(cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD), []);
+    assert_eq!(
+        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD),
+        []
+    );
     cluster.world.pass(1);
     assert_eq!(
         cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD),
@@ -240,7 +243,10 @@ fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
     assert_eq!(cluster.answer(trouble(ProblemCode::EnginesUnreachable)), []);
-    assert_eq!(cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD), []);
+    assert_eq!(
+        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD),
+        []
+    );
     assert_eq!(cluster.planned(TWO, &[])[0].after, WAIT);
 }
 
@@ -250,7 +256,10 @@ fn the_takeover_of_a_server_without_a_lease_never_lapses() {
     cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
     cluster.take_over(false);
     cluster.lose(ONE);
-    assert_eq!(cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD * 99), []);
+    assert_eq!(
+        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD * 99),
+        []
+    );
     assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);
     assert_eq!(cluster.actions(TWO), []);
 }

@@ -164,7 +164,10 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
             .all(|option| option.level().get() <= 16),
         "0.2.0 reads it"
     );
-    for (is_vouched, expected) in [(false, ["", FORWARD_AND_NAME]), (true, [FORWARD_AND_NAME, ""])] {
+    for (is_vouched, expected) in [
+        (false, ["", FORWARD_AND_NAME]),
+        (true, [FORWARD_AND_NAME, ""]),
+    ] {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
         let spec = manifest.spec();

@@ -230,7 +230,10 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
         process.round(&mut cluster).unwrap().renewed,
         [(cluster.pbx, 60)]
     );
-    assert!(matches!(process.started_actions(&cluster)[0], Action::Transfer(_)));
+    assert!(matches!(
+        process.started_actions(&cluster)[0],
+        Action::Transfer(_)
+    ));
 }
 
 #[test]
@@ -267,7 +270,10 @@ fn a_copy_needs_no_new_list_of_running_servers() {
     }
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
-    assert!(matches!(process.started_actions(&cluster)[..], [Action::Probed(..)]));
+    assert!(matches!(
+        process.started_actions(&cluster)[..],
+        [Action::Probed(..)]
+    ));
     assert!(!process.effects.contains(&Effect::Observe));
     cluster.work_until(None);
 
@@ -323,7 +329,10 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
         );
         process.round(&mut cluster);
         assert!(
-            matches!(process.started_actions(&cluster)[..], [Action::StartLeased(_)]),
+            matches!(
+                process.started_actions(&cluster)[..],
+                [Action::StartLeased(_)]
+            ),
             "{absence:?}"
         );
         assert!(!cluster.state().is_away(ONE));
@@ -471,7 +480,8 @@ fn a_server_that_was_taken_over_gets_its_grace_period_only_once_it_is_unplugged(
             .renew(&cluster, has_majority)
             .map(|grant| grant.revoked);
         assert_eq!(revoked, has_majority.then(|| vec![cluster.pbx]));
-        let [Action::Both(EngineRequest::Stop(_, actual_grace), _)] = process.started_actions(&cluster)[..]
+        let [Action::Both(EngineRequest::Stop(_, actual_grace), _)] =
+            process.started_actions(&cluster)[..]
         else {
             panic!()
         };

@@ -319,8 +319,11 @@ fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot()
         };
     site.give_last_snapshot(last);
     assert_eq!(site.learn(status(&[SOURCE_SERVER], &[])).unwrap(), []);
-    site.learn(status(&[], &[(SOURCE_SERVER, RecoveryPointId::new([1; 16]))]))
-        .unwrap();
+    site.learn(status(
+        &[],
+        &[(SOURCE_SERVER, RecoveryPointId::new([1; 16]))],
+    ))
+    .unwrap();
     assert!(
         site.server("pbx-other").is_on,
         "a failback that is given up starts it again"

@@ -6,7 +6,7 @@ use log_format::codec::{decode_state, encode_state};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
-use super::{MAX_GAP, MAX_ENTRIES, System, Tracker, with_checksum, verify_checksum};
+use super::{MAX_ENTRIES, MAX_GAP, System, Tracker, verify_checksum, with_checksum};
 
 /// Distinguishes an export from a saved tracker in the checksum.
 const KIND: &[u8] = b"server";
@@ -42,7 +42,10 @@ impl Tracker {
                 .iter()
                 .filter_map(|address| Some((address, known(address)?.1))),
         );
-        Some(with_checksum(KIND, encode_state(&(heard_at, systems)).ok()?))
+        Some(with_checksum(
+            KIND,
+            encode_state(&(heard_at, systems)).ok()?,
+        ))
     }
 
     /// Takes over what a server had on its former host. What this host has seen itself wins.
@@ -58,7 +61,8 @@ impl Tracker {
             .into_iter()
             .filter(|(_, former)| should_import(former))
         {
-            let free_slots = MAX_ENTRIES.saturating_sub(self.systems.values().map(System::len).sum());
+            let free_slots =
+                MAX_ENTRIES.saturating_sub(self.systems.values().map(System::len).sum());
             let Some(current) = self
                 .systems
                 .get_mut(&address)

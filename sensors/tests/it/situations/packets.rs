@@ -88,9 +88,24 @@ impl Connection {
     pub(super) fn close(self, wire: &mut Wire) {
         let there = (self.client, self.server);
         let back = (self.server, self.client);
-        wire.frame(&packet(there, (self.client_sequence, self.server_sequence), ACK | FIN, &[]));
-        wire.frame(&packet(back, (self.server_sequence, self.client_sequence + 1), ACK | FIN, &[]));
-        wire.frame(&packet(there, (self.client_sequence + 1, self.server_sequence + 1), ACK, &[]));
+        wire.frame(&packet(
+            there,
+            (self.client_sequence, self.server_sequence),
+            ACK | FIN,
+            &[],
+        ));
+        wire.frame(&packet(
+            back,
+            (self.server_sequence, self.client_sequence + 1),
+            ACK | FIN,
+            &[],
+        ));
+        wire.frame(&packet(
+            there,
+            (self.client_sequence + 1, self.server_sequence + 1),
+            ACK,
+            &[],
+        ));
     }
 }
 

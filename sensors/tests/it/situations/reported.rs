@@ -130,7 +130,10 @@ fn reports_in_pieces(wire: &mut Wire) {
     let guesser = phone(GUESSER, 52_000, "701");
     for guess in 0..15 {
         let messages = registration(wire, &guesser, &format!("summer{guess}"));
-        for (message, ends) in messages.iter().zip(directions(&guesser).into_iter().cycle()) {
+        for (message, ends) in messages
+            .iter()
+            .zip(directions(&guesser).into_iter().cycle())
+        {
             wire.report_tls(Some(wire.now), ends, message);
         }
         rest(wire, 2);

@@ -34,7 +34,8 @@ impl Writes {
 
     /// Adds a write to a volume that holds `last`, and returns its id.
     pub(super) fn add(&mut self, last: Write, writer: ServerKey, name: &str) -> Write {
-        let last_branch = Self::branch_index_of(last).and_then(|index| self.branches.get_mut(index));
+        let last_branch =
+            Self::branch_index_of(last).and_then(|index| self.branches.get_mut(index));
         if let Some(branch) =
             last_branch.filter(|branch| branch.newest == last && branch.writer == writer)
         {
@@ -55,10 +56,16 @@ impl Writes {
 
     /// Whether a volume or a snapshot that holds `last` has a write.
     pub(super) fn has(&self, last: Write, write: Write) -> bool {
-        let parent =
-            |candidate: &Write| Some(self.branches.get(Self::branch_index_of(*candidate)?)?.parent);
-        std::iter::successors(Some(last), parent)
-            .any(|successor| successor >> POSITION_BITS == write >> POSITION_BITS && write <= successor)
+        let parent = |candidate: &Write| {
+            Some(
+                self.branches
+                    .get(Self::branch_index_of(*candidate)?)?
+                    .parent,
+            )
+        };
+        std::iter::successors(Some(last), parent).any(|successor| {
+            successor >> POSITION_BITS == write >> POSITION_BITS && write <= successor
+        })
     }
 
     /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two

@@ -112,9 +112,12 @@ pub(super) fn wanted(
         } else {
             &[]
         };
-        let exceptions = phones
-            .iter()
-            .map(|phone| (exception(*phone, at.system), lasts.saturating_add(EXCEPTION_MARGIN)));
+        let exceptions = phones.iter().map(|phone| {
+            (
+                exception(*phone, at.system),
+                lasts.saturating_add(EXCEPTION_MARGIN),
+            )
+        });
         for (element, lasts) in exceptions.chain([(block(*at), lasts)]) {
             wanted.extend(
                 element

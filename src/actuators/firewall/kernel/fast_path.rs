@@ -23,7 +23,9 @@ impl Kernel {
 
     /// The number of packets that the fast path has dropped.
     pub(in super::super) fn fast_path_drops(&self) -> u64 {
-        let sets = SetId::ALL.into_iter().filter(|set| script::has_counter(*set));
+        let sets = SetId::ALL
+            .into_iter()
+            .filter(|set| script::has_counter(*set));
         sets.fold(0, |sum, set| {
             sum.saturating_add(self.dropped_by_fast_path(set).packets)
         })
@@ -132,7 +134,9 @@ impl Kernel {
     /// Adds the fast path's drops to those of the set's nftables rule.
     pub(super) fn with_fast_path(&self, count: DropCount) -> DropCount {
         let set = SetId::ALL.into_iter().find(|set| set.name() == count.set);
-        let earlier = set.map(|set| self.dropped_by_fast_path(set)).unwrap_or_default();
+        let earlier = set
+            .map(|set| self.dropped_by_fast_path(set))
+            .unwrap_or_default();
         DropCount {
             set: count.set,
             packets: count.packets.saturating_add(earlier.packets),

@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 
 use super::message::agent;
-use super::{Due, Generator, FIRST_NINE_GUESS_ATTACKER};
+use super::{Due, FIRST_NINE_GUESS_ATTACKER, Generator};
 
 /// The positions of a request and of its answer in the traffic.
 type Places = (u64, u64);

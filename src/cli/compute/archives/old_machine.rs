@@ -279,7 +279,10 @@ impl ScriptExit {
         let mut faults = Vec::from_iter(self.errors.lines().filter(is_of_tool));
         let is_done = self.code == Some(0) || (self.code == Some(1) && !faults.is_empty());
         faults.retain(|line| {
-            !HARMLESS_MESSAGES.iter().any(|message| line.contains(message)) && !is_explained(line)
+            !HARMLESS_MESSAGES
+                .iter()
+                .any(|message| line.contains(message))
+                && !is_explained(line)
         });
         if faults.is_empty() && is_done {
             return Ok(());

@@ -185,9 +185,11 @@ pub(super) fn first_over_ssh(
     let former = OldMachineDefaults {
         address: former_address.map(|address| address.to_string()),
         mac: former_address.and(facts.mac).map(|mac| mac.to_string()),
-        memory_bytes: facts
-            .memory_bytes
-            .map(|bytes| bytes.min(MAX_INHERITED_MEMORY).next_multiple_of(MEMORY_STEP)),
+        memory_bytes: facts.memory_bytes.map(|bytes| {
+            bytes
+                .min(MAX_INHERITED_MEMORY)
+                .next_multiple_of(MEMORY_STEP)
+        }),
         check: facts
             .sip
             .filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT))

@@ -380,7 +380,13 @@ pub(super) fn removals_text(removals: &[(String, u64)]) -> Option<String> {
     folder_totals.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
     let total = folder_totals.iter().map(|(count, _)| count).sum();
     let names = Vec::from_iter(folder_totals.into_iter().map(|(_, text)| text));
-    (total > 0).then(|| format!("{} ({})", counted(total, "file", "files"), list_first_few(&names)))
+    (total > 0).then(|| {
+        format!(
+            "{} ({})",
+            counted(total, "file", "files"),
+            list_first_few(&names)
+        )
+    })
 }
 
 /// The first few of a list, and how many follow.

@@ -366,7 +366,11 @@ impl Switch<'_> {
         let port = self.source.facts.sip.map(|sip| sip.port());
         let began = Instant::now();
         while began.elapsed() < START_TIME + MAX_MACHINE_TIME {
-            let state = self.source.old.poll_state().filter(|state| !state.has_guard);
+            let state = self
+                .source
+                .old
+                .poll_state()
+                .filter(|state| !state.has_guard);
             if state.is_some_and(|state| port.is_none_or(|port| state.listens_on(port))) {
                 // Ctrl-C also ends ssh, and that may have been noticed first.
                 let reason = require_no_signal()

@@ -243,7 +243,9 @@ impl Unit {
 
 fn is_kept(name: &str) -> bool {
     KEPT_UNITS.split_whitespace().any(|kept| kept == stem(name))
-        || KEPT_UNIT_PREFIXES.iter().any(|start| name.starts_with(start))
+        || KEPT_UNIT_PREFIXES
+            .iter()
+            .any(|start| name.starts_with(start))
 }
 
 /// A unit's name without its type and its instance.

@@ -253,7 +253,10 @@ impl Ladder {
             };
             println!(
                 "{}",
-                plain(format!("{day:<14}{left:<COLUMN_WIDTH$} {system:<COLUMN_WIDTH$} {right}").trim_end())
+                plain(
+                    format!("{day:<14}{left:<COLUMN_WIDTH$} {system:<COLUMN_WIDTH$} {right}")
+                        .trim_end()
+                )
             );
         }
         let label = format!(" {:.1$} ", plain(&message.label), COLUMN_WIDTH - 5);

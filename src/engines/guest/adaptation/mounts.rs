@@ -36,7 +36,8 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
                 .last()
                 .map_or("", |unit_setting| unit_setting.1)
         };
-        if !value("What").is_empty() && !is_mountable_in_container(value("Type"), value("Options")) {
+        if !value("What").is_empty() && !is_mountable_in_container(value("Type"), value("Options"))
+        {
             adaptation.set_aside(
                 &path,
                 &format!("a container cannot mount {}", value("What")),

@@ -189,7 +189,10 @@ fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
     let name = name.split('=').next().unwrap_or_default();
     // ifdown would take such a NIC for a VLAN of its own, and delete it.
     let is_like_vlan = name.contains('.') || name.starts_with("vlan");
-    if name.split(':').next() == Some("lo") || VIRTUAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    if name.split(':').next() == Some("lo")
+        || VIRTUAL_PREFIXES
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
     {
         Treatment::Kept
     } else if (primary == Some(name) && !is_like_vlan)

@@ -13,7 +13,7 @@ use crate::context::CallContext;
 use crate::images::compression::Decoder;
 use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
 use crate::images::tar::{EndProof, Entry, Kind, Reader, bad_data};
-use crate::images::{SpaceGuard, restrict_volume_to_root, finish_volume, image_problem};
+use crate::images::{SpaceGuard, finish_volume, image_problem, restrict_volume_to_root};
 use crate::problem::{IoContext, invalid};
 use crate::qemu::convert;
 use crate::stores::{DISK, RAW_DISK};

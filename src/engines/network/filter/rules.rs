@@ -419,7 +419,10 @@ fn fill(
     );
     placeholders.extend(inbound::fixed_placeholders());
     placeholders.extend([
-        ("$REPORT_SET", timed_set_properties((PacketsFiltered::MAX, REPORTED_FOR))),
+        (
+            "$REPORT_SET",
+            timed_set_properties((PacketsFiltered::MAX, REPORTED_FOR)),
+        ),
         ("$CALLER_SET", timed_set_properties(CALLERS)),
         ("$FLOW_SET", timed_set_properties(FLOWS)),
         ("$DIALOG_SET", timed_set_properties(DIALOGS)),

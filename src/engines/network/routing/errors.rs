@@ -102,7 +102,8 @@ pub(super) fn inward(
     {
         let rules = chains.entry(outside.address).or_insert_with(|| {
             let accept_rule = |(protocol, port): &(Protocol, u16)| {
-                Sender::Outside.quotation_match(*protocol, (outside.address, PortRange::single(*port)))
+                Sender::Outside
+                    .quotation_match(*protocol, (outside.address, PortRange::single(*port)))
                     + " accept\n"
             };
             if *is_at_host {

@@ -63,7 +63,8 @@ impl Routes {
         };
         let [mut rules, rules_v6] = [true, false].map(|is_ipv4| {
             BTreeSet::from_iter(
-                has_family(is_ipv4).then(|| format!("{SERVER_TABLE} from all lookup {SERVER_TABLE}")),
+                has_family(is_ipv4)
+                    .then(|| format!("{SERVER_TABLE} from all lookup {SERVER_TABLE}")),
             )
         });
         for server in routing
@@ -76,7 +77,10 @@ impl Routes {
                 "route replace default via {} dev {BETWEEN_HOSTS} table {table}",
                 tunnel_address(server.holder)
             ));
-            rules.insert(format!("{EXIT_PRIORITY} from {} lookup {table}", server.address));
+            rules.insert(format!(
+                "{EXIT_PRIORITY} from {} lookup {table}",
+                server.address
+            ));
         }
         let route_result = batch("ip", &lines).map(|()| self.0 = wanted);
         route_result

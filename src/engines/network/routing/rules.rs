@@ -413,7 +413,10 @@ fn outgoing_nat_rules(routing: &Routing) -> String {
             "ip saddr {address} meta l4proto {{ tcp, udp }} {snat}:{NAT_PORTS}\nip saddr {address} {snat}\n"
         );
     }
-    if routing.servers_with_address_here().any(|server| server.is_at_host) {
+    if routing
+        .servers_with_address_here()
+        .any(|server| server.is_at_host)
+    {
         text += &format!(
             "ip daddr != @masqueraded4 meta l4proto {{ tcp, udp }} masquerade to :{NAT_PORTS}\n"
         );

@@ -167,11 +167,7 @@ impl Layout {
             )
             .replace(
                 "$PROBES",
-                &format!(
-                    "{}, {}",
-                    probe_vni(KeySlot::Even),
-                    probe_vni(KeySlot::Odd)
-                ),
+                &format!("{}, {}", probe_vni(KeySlot::Even), probe_vni(KeySlot::Odd)),
             )
             .replace("$LONGEST", &longest_packet(underlay).to_string())
             .replace("$SPLIT", &FRAGMENT_TABLE.to_string())

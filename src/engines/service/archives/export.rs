@@ -118,8 +118,9 @@ impl Service {
             }),
             // The draft shares the snapshot's data, and stays intact if the snapshot is deleted.
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => {
-                let copy = session
-                    .cancel_on_disconnect(|context| self.open_snapshot(pool, (server, point), context))?;
+                let copy = session.cancel_on_disconnect(|context| {
+                    self.open_snapshot(pool, (server, point), context)
+                })?;
                 self.send_archive(copy.path(), manifest, session)
             }
         }

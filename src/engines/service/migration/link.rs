@@ -128,7 +128,9 @@ impl Link<'_> {
             ]
             .concat()
         };
-        self.session.send(Frame::Data(body)).map_err(|_| link_lost_problem())
+        self.session
+            .send(Frame::Data(body))
+            .map_err(|_| link_lost_problem())
     }
 
     /// Waits for the next message, for as long as `check` allows.

@@ -27,7 +27,8 @@ impl Service {
         epoch_token: EpochToken,
         session: &Session,
     ) -> Result<(), Problem> {
-        let lock = |kind| session.cancel_on_disconnect(|context| self.lock(epoch_token, kind, context));
+        let lock =
+            |kind| session.cancel_on_disconnect(|context| self.lock(epoch_token, kind, context));
         let _volume_lock = lock(LockKind::Volume)?;
         let _power_lock = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);

@@ -54,7 +54,8 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         checks::check_definition(definition)?;
-        let lock = |kind| session.cancel_on_disconnect(|context| self.lock(epoch_token, kind, context));
+        let lock =
+            |kind| session.cancel_on_disconnect(|context| self.lock(epoch_token, kind, context));
         let _volume_lock = lock(LockKind::Volume)?;
         let _power_lock = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);

@@ -33,7 +33,8 @@ impl Pace {
         let Some((first, last)) = self.failed else {
             return self.started_at.is_none_or(|at| at + SPACING <= now);
         };
-        let pause = (last.saturating_sub(first) / 2).clamp(MIN_AND_MAX_PAUSE.0, MIN_AND_MAX_PAUSE.1);
+        let pause =
+            (last.saturating_sub(first) / 2).clamp(MIN_AND_MAX_PAUSE.0, MIN_AND_MAX_PAUSE.1);
         let pause = if is_untried {
             pause.min(PAUSE_FOR_UNTRIED)
         } else {

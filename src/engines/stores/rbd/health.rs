@@ -114,7 +114,9 @@ impl SharedPool {
                 .map_or_else(Instant::now, |entry| entry.1);
             is_busy.then_some((name, (completed, since)))
         }));
-        let is_stuck = waiting.values().any(|(_, since)| since.elapsed() > STALL_TIMEOUT);
+        let is_stuck = waiting
+            .values()
+            .any(|(_, since)| since.elapsed() > STALL_TIMEOUT);
         held(&self.health).waiting = waiting;
         is_stuck
     }
@@ -124,7 +126,11 @@ impl SharedPool {
     fn row(&self, arguments: &[&str], table: &str, column: &str) -> Option<Value> {
         let output = self
             .ceph
-            .call_within(STALL_TIMEOUT / 2, "ceph", &[arguments, &["--format=json"]].concat())
+            .call_within(
+                STALL_TIMEOUT / 2,
+                "ceph",
+                &[arguments, &["--format=json"]].concat(),
+            )
             .ok()?;
         let response: Value = serde_json::from_str(&output).ok()?;
         response

@@ -230,7 +230,9 @@ fn services_in_use_are_found(lab: &Lab) {
     let connect = |to: &&str| in_guest(&lab.host, 1, || TcpStream::connect(*to).unwrap());
     let _open = Vec::from_iter(at_hosts.iter().chain(&["198.51.100.3:3306"]).map(connect));
     wait_until("the open connections to hosts are found", || {
-        let answer = lab.host.ok(EngineRequest::ServicesInUse(guard_allowing(&[])));
+        let answer = lab
+            .host
+            .ok(EngineRequest::ServicesInUse(guard_allowing(&[])));
         let EngineResponse::ServicesInUse(found) = answer else {
             panic!()
         };

@@ -108,7 +108,10 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     btrfs.ok(make_with_key(2, Contents::Added(image_id(201))));
     btrfs.ok(make_with_key(3, Contents::Added(image_id(202))));
     assert_eq!(
-        (btrfs.in_volume(2, ATTRIBUTES), btrfs.in_volume(3, DESCRIBE_FILES)),
+        (
+            btrfs.in_volume(2, ATTRIBUTES),
+            btrfs.in_volume(3, DESCRIBE_FILES)
+        ),
         (attributes, facts.clone())
     );
 

@@ -146,7 +146,9 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     );
 
     reboot_from_inside(&host);
-    wait_until("the changed limits are back", || observed_limits(&host) == changed);
+    wait_until("the changed limits are back", || {
+        observed_limits(&host) == changed
+    });
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
         host.definition(1),

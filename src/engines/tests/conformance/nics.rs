@@ -136,12 +136,19 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
         definition_with(&host, &second, Some(50)),
     ));
     assert_eq!(
-        (addresses_and_routes(&host).as_str(), quota(&host), host.running()),
+        (
+            addresses_and_routes(&host).as_str(),
+            quota(&host),
+            host.running()
+        ),
         (changed, Some(50_000), vec![running(1)])
     );
 
     host.ok(change(&[], None));
-    assert_eq!((addresses_and_routes(&host).as_str(), quota(&host)), ("", None));
+    assert_eq!(
+        (addresses_and_routes(&host).as_str(), quota(&host)),
+        ("", None)
+    );
     host.ok(change(&first, None));
     wait_until("a server without a card gets some", || {
         host.reaches("10.8.0.1")

@@ -294,7 +294,10 @@ fn a_state_is_stored_only_if_it_is_whole() {
     cut.0.shutdown(std::net::Shutdown::Write).unwrap();
     assert!(cut.finish().end.is_err());
     host.session(store, state.as_bytes()).bytes();
-    assert_eq!(run_restic_script(&host, "ls repository/snapshots | wc -l"), "1\n");
+    assert_eq!(
+        run_restic_script(&host, "ls repository/snapshots | wc -l"),
+        "1\n"
+    );
     assert!(run_restic_script(&host, "restic dump --tag palisade-state latest state") == state);
 }
 
@@ -323,7 +326,10 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
         [*manifest(&host, 1), *manifest(&host, 2)]
     );
     assert!(size().trim().parse::<u32>().unwrap() > 28);
-    assert_eq!(manifests_after_prune(&host, &repository, &[1, 9]), [*manifest(&host, 2)]);
+    assert_eq!(
+        manifests_after_prune(&host, &repository, &[1, 9]),
+        [*manifest(&host, 2)]
+    );
     assert!(size().trim().parse::<u32>().unwrap() < 10);
     host.refuses(
         restore(&repository, 1, 2),
@@ -454,7 +460,10 @@ fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
         "is full",
     );
     host.ok(restore(&repository, 1, 2));
-    assert_eq!(manifests_after_prune(&host, &repository, &[]), [*manifest(&host, 1)]);
+    assert_eq!(
+        manifests_after_prune(&host, &repository, &[]),
+        [*manifest(&host, 1)]
+    );
 
     let server = serve(&host, &["restic"]);
     let remote = access("rest:http://127.0.0.1:8000/", PASSWORD, &[]);

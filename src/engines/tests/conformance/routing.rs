@@ -157,13 +157,22 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
         send_until_received(&neighbour, "10.9.0.2:5060", &pbx, 3_001),
         "10.9.0.1:5070"
     );
-    assert_eq!(send_until_received(&neighbour, to_phone, &phone, 1), "198.51.100.1:5070");
+    assert_eq!(
+        send_until_received(&neighbour, to_phone, &phone, 1),
+        "198.51.100.1:5070"
+    );
 
     route(&one, &forwarding(ONE));
     route(&two, &forwarding(TWO));
     for length in [100, 1_470, 3_000] {
-        assert_eq!(send_until_received(&phone, "198.51.100.1:5070", &pbx, length), to_phone);
-        assert_eq!(send_until_received(&pbx, to_phone, &phone, length), "198.51.100.1:5070");
+        assert_eq!(
+            send_until_received(&phone, "198.51.100.1:5070", &pbx, length),
+            to_phone
+        );
+        assert_eq!(
+            send_until_received(&pbx, to_phone, &phone, length),
+            "198.51.100.1:5070"
+        );
     }
     pass_errors(&outside, &phone, &pbx);
     assert!(
@@ -171,14 +180,20 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
         "it has lost the port"
     );
     one.run("nft flush ruleset");
-    assert_eq!(send_until_received(&phone, "198.51.100.1:5070", &pbx, 3), to_phone);
+    assert_eq!(
+        send_until_received(&phone, "198.51.100.1:5070", &pbx, 3),
+        to_phone
+    );
 
     let host_socket = one.as_user(bind("0.0.0.0:5070"));
     assert_eq!(
         route(&one, &forwarding(ONE)).taken_ports,
         [(Protocol::Udp, 5070)]
     );
-    assert_eq!(send_until_received(&phone, "198.51.100.1:5070", &host_socket, 4), to_phone);
+    assert_eq!(
+        send_until_received(&phone, "198.51.100.1:5070", &host_socket, 4),
+        to_phone
+    );
     output_of(
         two.command(PROGRAM)
             .args(["engines", "--stop-servers", "--directory"])

@@ -397,7 +397,10 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
         observed
     });
     assert!(!was_frozen);
-    assert_eq!(background_priority_of(&program), (10.min(19 - nice_of("self")), true));
+    assert_eq!(
+        background_priority_of(&program),
+        (10.min(19 - nice_of("self")), true)
+    );
 }
 
 fn nice_of(process: &str) -> i32 {

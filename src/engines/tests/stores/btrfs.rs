@@ -283,9 +283,11 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
                 },
                 base: None,
             };
-            let result = host
-                .store
-                .receive(&header, &mut CompleteStream(&stream), &CallContext::default());
+            let result = host.store.receive(
+                &header,
+                &mut CompleteStream(&stream),
+                &CallContext::default(),
+            );
             assert_eq!(result.is_err(), refusal.is_some(), "{result:?}");
             assert!(
                 result

@@ -49,7 +49,9 @@ fn run_tool(host: &Host, round: u16, earlier: &mut usize) {
     if *earlier > 0 {
         sh(&format!("zfs destroy -r {root}@{last}"));
     }
-    *earlier = snapshots_labelled(host, format!("hourly-{round}")).lines().count();
+    *earlier = snapshots_labelled(host, format!("hourly-{round}"))
+        .lines()
+        .count();
 }
 
 #[test]
@@ -135,7 +137,10 @@ fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
             host.store.drop_snapshot(SERVER, point(number)).unwrap();
         }
         assert_eq!(
-            (host.points(), snapshots_labelled(&host, ".*").lines().count()),
+            (
+                host.points(),
+                snapshots_labelled(&host, ".*").lines().count()
+            ),
             (vec![], 2),
             "{}",
             host.contents()

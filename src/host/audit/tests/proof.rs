@@ -108,7 +108,12 @@ fn a_cut_tail_is_detected() {
     let lines = proof_of("ada");
     for at in 1..lines.len() - 2 {
         assert_refused(&lines[..at], "a part is missing");
-        let count = |name| lines[..at].iter().filter(|line| has_type(line, name)).count() as u64;
+        let count = |name| {
+            lines[..at]
+                .iter()
+                .filter(|line| has_type(line, name))
+                .count() as u64
+        };
         let end = text(&Line::End {
             chapters: count("seal"),
             events: count("event"),
@@ -124,7 +129,10 @@ fn a_cut_tail_is_detected() {
 fn a_forged_anchor_is_detected() {
     let lines = proof_of("ada");
     let other = proof_of("adb");
-    let witness = lines.iter().position(|line| has_type(line, "witness")).unwrap();
+    let witness = lines
+        .iter()
+        .position(|line| has_type(line, "witness"))
+        .unwrap();
     let seal = chapter::seals(&disk(), Path::new(DATA)).unwrap().remove(0);
     let sign = |seal: &Seal| {
         let key = WitnessKey::from_seed(&[FOREIGN; 32]).unwrap();

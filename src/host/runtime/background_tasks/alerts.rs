@@ -70,7 +70,8 @@ impl BackgroundTask for AlertTask {
             })
         });
         let version_alerts = cluster.hosts.iter().filter_map(|host| {
-            let (trouble, remedy) = old_version_alert(host.status.as_ref()?.level, &WAITING_FEATURES)?;
+            let (trouble, remedy) =
+                old_version_alert(host.status.as_ref()?.level, &WAITING_FEATURES)?;
             Some(Danger {
                 host: host.id,
                 kind: AlertKind::Version,
@@ -237,7 +238,10 @@ mod tests {
                 .ends_with("Until it is upgraded, there are no sites")
         );
         assert_eq!(
-            [alert_for(oldest + 1), old_version_alert(LEVEL, &WAITING_FEATURES)],
+            [
+                alert_for(oldest + 1),
+                old_version_alert(LEVEL, &WAITING_FEATURES)
+            ],
             [None, None]
         );
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use actuators::fetch::{Fetched, Fetcher, Outside, Reason, Version, FetchRequest};
+use actuators::fetch::{FetchRequest, Fetched, Fetcher, Outside, Reason, Version};
 use api::ports::RunsOn;
 use config::{Config, SharedKey};
 use hyper::StatusCode;
@@ -107,7 +107,10 @@ impl BackgroundTask for FeedDownloadTask {
                 };
             }
             state.wait = state.wait.max(feed.waits_until());
-            let resume_at = state.paused_download.as_ref().and_then(|paused| paused.resume_at);
+            let resume_at = state
+                .paused_download
+                .as_ref()
+                .and_then(|paused| paused.resume_at);
             if resume_at
                 .or(feed.due(state.at, leader_since.1))
                 .is_some_and(|due| due <= self.now())
@@ -187,7 +190,8 @@ impl FeedDownloadTask {
         };
         let mut download = state.paused_download.take().unwrap_or_else(new_download);
         let began = self.now();
-        let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| PAUSE_BETWEEN_BATCHES);
+        let pause =
+            provider::least_pause(&download.url).map_or(Duration::ZERO, |_| PAUSE_BETWEEN_BATCHES);
         for _ in 0..PAGES_IN_A_ROW {
             let cached = state
                 .last_download

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actuators::fetch::{self, FetchError, Fetched, Fetcher, Reason, FetchRequest};
+use actuators::fetch::{self, FetchError, FetchRequest, Fetched, Fetcher, Reason};
 use actuators::geo::{Database, Geo, installed};
 use api::ports::{GeoDatabase, GeoSource, OnSuspiciousDatabase};
 use chrono::{DateTime, Months, Utc};
@@ -241,7 +241,9 @@ impl DatabaseValidator {
             Err(FetchError {
                 reason: Reason::Status(StatusCode::NOT_FOUND),
                 ..
-            }) if self.url.contains(MONTH_PLACEHOLDER) => get(url_for_month(&self.url, now, 1)).await?,
+            }) if self.url.contains(MONTH_PLACEHOLDER) => {
+                get(url_for_month(&self.url, now, 1)).await?
+            }
             fetched => fetched?,
         };
         match fetched {

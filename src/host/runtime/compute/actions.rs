@@ -398,7 +398,10 @@ async fn send_both(
 
 /// Reports lost snapshots before a volume is used. No copy is made until the log has the report,
 /// since a copy could overwrite newer data. A start overwrites nothing, so it proceeds.
-async fn check_for_lost_snapshots(engines: &EngineHost, planned: &PlannedAction) -> Result<(), Problem> {
+async fn check_for_lost_snapshots(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+) -> Result<(), Problem> {
     let Some(server) = planned.uses_volume_of() else {
         return Ok(());
     };

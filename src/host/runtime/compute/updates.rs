@@ -236,7 +236,9 @@ impl EngineHost {
             let drops_unknown_sources = reply == HealthCheckResult::Nearby;
             let reply = self.judge_reply_after_update(task, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
-            if let Some(verdict) = wait.record_check(reply, asked_at, &self.summary_of(&update), waited) {
+            if let Some(verdict) =
+                wait.record_check(reply, asked_at, &self.summary_of(&update), waited)
+            {
                 verdict.map_err(failed)?;
                 // If the server drops unknown sources, its phones have shown that it works, and the
                 // guest's new firewall would only drop the test call.

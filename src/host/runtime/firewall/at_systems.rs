@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use projections::decide::MAX_SPARED;
 use projections::plan::firewall::{AtSystem, Sparing, SystemBlocks};
 
-use super::provisional::{LONGEST_VERDICT, KERNEL_TIMEOUT};
+use super::provisional::{KERNEL_TIMEOUT, LONGEST_VERDICT};
 
 /// The most provisional blocks at systems. Together they spare at most [`MAX_SPARED`] phones.
 const MAX_PROVISIONAL: usize = 4_096;

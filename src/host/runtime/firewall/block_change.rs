@@ -53,13 +53,15 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
             Change::EndSparing { phone, system } => {
                 block_changes.push(BlockChange::NotSpared(phone, system))
             }
-            Change::Deny(network) => {
-                block_changes.extend(single_address(&network).map(|source| began_without_expiry(source, Reach::Denied)))
-            }
-            Change::Undeny(network) => block_changes
-                .extend(single_address(&network).map(|source| BlockChange::Ended(source, Reach::Denied))),
-            Change::BlockNet(network) => block_changes
-                .extend(checked_prefix(&network).map(|source| began_without_expiry(source, Reach::Network))),
+            Change::Deny(network) => block_changes.extend(
+                single_address(&network).map(|source| began_without_expiry(source, Reach::Denied)),
+            ),
+            Change::Undeny(network) => block_changes.extend(
+                single_address(&network).map(|source| BlockChange::Ended(source, Reach::Denied)),
+            ),
+            Change::BlockNet(network) => block_changes.extend(
+                checked_prefix(&network).map(|source| began_without_expiry(source, Reach::Network)),
+            ),
             Change::UnblockNet(network) => block_changes.extend(
                 checked_prefix(&network).map(|source| BlockChange::Ended(source, Reach::Network)),
             ),

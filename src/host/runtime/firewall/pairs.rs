@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 use projections::decide::Pair;
 use projections::plan::firewall::MAX_PAIRS;
 
-use super::provisional::{LONGEST_VERDICT, KERNEL_TIMEOUT};
+use super::provisional::{KERNEL_TIMEOUT, LONGEST_VERDICT};
 
 /// The blocked pairs of attacking and attacked server, each with its expiry.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::ports::RunsOn;
 use log_format::event::{AlertsEnded, AlertsRaised};
-use projections::alerts::{Changes, Tracker, findings, count_fitting_in_event, is_orphan};
+use projections::alerts::{Changes, Tracker, count_fitting_in_event, findings, is_orphan};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
@@ -52,7 +52,9 @@ impl BackgroundTask for AlertListTask {
             changes
                 .ended
                 .extend(open.filter(|alert| is_orphan(&views, alert)).cloned());
-            changes.ended.truncate(count_fitting_in_event(&changes.ended));
+            changes
+                .ended
+                .truncate(count_fitting_in_event(&changes.ended));
             changes
         };
         record(&self.host, changes).await;

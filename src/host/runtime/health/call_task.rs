@@ -82,7 +82,8 @@ impl BackgroundTask for CallTask {
                     .sum::<usize>(),
             )
             .unwrap_or(u32::MAX);
-            self.next_reading = now + (STEP * streams / STREAMS_PER_SECOND_OF_DELAY).min(LONGEST_PAUSE);
+            self.next_reading =
+                now + (STEP * streams / STREAMS_PER_SECOND_OF_DELAY).min(LONGEST_PAUSE);
         }
         // Use the system's clock, since packets are stamped with it, even just after it was set.
         step.now = self.host.clocks.system();
@@ -94,7 +95,8 @@ impl BackgroundTask for CallTask {
             .is_some_and(|since| since + CATCH_UP_TIME <= now)
             && cluster.applied == cluster.commit;
         let revision = Some(self.host.views().compute.revision());
-        let must_expire = is_caught_up && std::mem::replace(&mut self.pruned_revision, revision) != revision;
+        let must_expire =
+            is_caught_up && std::mem::replace(&mut self.pruned_revision, revision) != revision;
         let host = Arc::clone(&self.host);
         let sensors = Arc::clone(&self.sensors);
         let settings =
@@ -109,7 +111,10 @@ impl BackgroundTask for CallTask {
             let written = sensors.calls.step(step);
             let actions = sensors.calls.detect_toll_fraud(settings);
             if must_expire || !matches!(written, Ok(false)) {
-                (prune_store(&host, &sensors, must_expire).and(written), actions)
+                (
+                    prune_store(&host, &sensors, must_expire).and(written),
+                    actions,
+                )
             } else {
                 (written, actions)
             }

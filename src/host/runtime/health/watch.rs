@@ -89,7 +89,8 @@ impl Watch {
     pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
         let has_ended = self.run.is_some_and(|(last_length, at)| {
             length.is_none_or(|length| {
-                length < last_length || length + SAME_RUN_TOLERANCE < last_length + now.saturating_sub(at)
+                length < last_length
+                    || length + SAME_RUN_TOLERANCE < last_length + now.saturating_sub(at)
             })
         });
         if has_ended {

@@ -196,7 +196,11 @@ impl EnrolmentService {
         })
     }
 
-    async fn renew_certificate(&self, host: HostId, public_key: &[u8]) -> Result<Certified, Declined> {
+    async fn renew_certificate(
+        &self,
+        host: HostId,
+        public_key: &[u8],
+    ) -> Result<Certified, Declined> {
         self.require_leader()?;
         let authority = self.authority().await?;
         let row = self

@@ -132,7 +132,9 @@ impl FileSyncTask {
 
 fn request(digest: FileDigest, offset: usize) -> Bytes {
     let offset = u64::try_from(offset).unwrap_or(u64::MAX).to_be_bytes();
-    [PART_REQUEST_PREFIX, &digest.get(), &offset].concat().into()
+    [PART_REQUEST_PREFIX, &digest.get(), &offset]
+        .concat()
+        .into()
 }
 
 /// Answers a request for a part of a file; `None` if it is another request.

@@ -199,8 +199,7 @@ fn slot(step: HistoryStep, number: u32) -> Range<usize> {
 }
 
 fn minutes_of(hour: u32) -> Range<u32> {
-    hour.saturating_mul(MINUTES_PER_HOUR)
-        ..hour.saturating_add(1).saturating_mul(MINUTES_PER_HOUR)
+    hour.saturating_mul(MINUTES_PER_HOUR)..hour.saturating_add(1).saturating_mul(MINUTES_PER_HOUR)
 }
 
 /// The bytes that [`Ring::record`] reads for this minute: the slots of all minutes of its hour.

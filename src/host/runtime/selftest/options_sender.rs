@@ -78,7 +78,9 @@ impl OptionsSender {
                 refusal,
             });
         }
-        let answered = sockets.send_until_answered(question.round, unanswered).await;
+        let answered = sockets
+            .send_until_answered(question.round, unanswered)
+            .await;
         for answers in answers.iter_mut() {
             answers.has_answered = answered.contains(&answers.number);
         }

@@ -281,7 +281,10 @@ impl CallRecords {
     }
 }
 
-fn entry(waiting: &mut BTreeMap<IpAddr, QueuedSignals>, address: IpAddr) -> Option<&mut QueuedSignals> {
+fn entry(
+    waiting: &mut BTreeMap<IpAddr, QueuedSignals>,
+    address: IpAddr,
+) -> Option<&mut QueuedSignals> {
     if waiting.len() < MAX_ADDRESSES {
         Some(waiting.entry(address).or_default())
     } else {

@@ -31,7 +31,11 @@ fn of_bridge(device: &Path) -> Vec<[u8; 6]> {
         .into_iter()
         .flatten()
         .flatten();
-    let is_guest = |name: &str| GUEST_PORT_PREFIXES.iter().any(|start| name.starts_with(start));
+    let is_guest = |name: &str| {
+        GUEST_PORT_PREFIXES
+            .iter()
+            .any(|start| name.starts_with(start))
+    };
     let numbers = ports
         .filter(|port| port.file_name().to_str().is_some_and(is_guest))
         .filter_map(|port| {

@@ -175,7 +175,9 @@ fn find_oldest<D: Disk>(
     begin: LogIndex,
     end: LogIndex,
 ) -> anyhow::Result<Entries> {
-    let upto = end.min(LogIndex::new(begin.get().saturating_add(MAX_ENTRIES_READ - 1)));
+    let upto = end.min(LogIndex::new(
+        begin.get().saturating_add(MAX_ENTRIES_READ - 1),
+    ));
     let mut found = Vec::new();
     for entry in matching(log, query, begin, upto) {
         found.push(entry?);

@@ -22,9 +22,9 @@ const REAP_INTERVAL: Duration = Duration::from_secs(2);
 /// Starts workers for these roles until the host closes the socket, and then ends them.
 pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
     let requests = worker::begin(NAME)?;
-    let capabilities = roles
-        .iter()
-        .fold(CapabilitySet::empty(), |all, role| all | role.start_capabilities());
+    let capabilities = roles.iter().fold(CapabilitySet::empty(), |all, role| {
+        all | role.start_capabilities()
+    });
     let rights = Rights {
         capabilities,
         calls: Calls::Launcher,

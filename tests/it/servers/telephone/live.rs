@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Office};
 
-use super::{Call, CustomerWorkload, Lab, PBX, TOOLS, run_and_check_tasks, copy, take_over, wait};
+use super::{Call, CustomerWorkload, Lab, PBX, TOOLS, copy, run_and_check_tasks, take_over, wait};
 use crate::servers::lab::EMULATION_STARVES_HOSTS;
 use crate::servers::small_machine::{is_running, monitor};
 use crate::support::{Scratch, output_of};
@@ -121,7 +121,8 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
         lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
         lab.run("backup job pause nightly");
         assert_eq!(copy(&lab, "replication run offsite")["sync"], "full");
-        let backup = customer.works_during(|| drop(run_and_check_tasks(&lab, "backup job run nightly")));
+        let backup =
+            customer.works_during(|| drop(run_and_check_tasks(&lab, "backup job run nightly")));
         take_over(&lab, &mut customer);
         run_and_check_tasks(&lab, "server remove pbx");
         run_and_check_tasks(&lab, "backup restore pbx");

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{CustomerWorkload, ExpectedRows};
-use super::{Lab, PBX, Store, run_and_check_tasks, bare_lab, create, wait};
+use super::{Lab, PBX, Store, bare_lab, create, run_and_check_tasks, wait};
 use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
 use crate::servers::restic::protected::RestServer;
 use crate::support::{Scratch, wait_until};

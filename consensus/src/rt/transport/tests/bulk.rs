@@ -148,7 +148,9 @@ async fn a_new_host_gets_no_data_before_its_membership_is_known() {
     // The greeting may be refused before or after the first request is sent.
     let fetched = async || client(&authority, 3, &two).await?.owner(Bytes::new()).await;
     assert!(fetched().await.is_err());
-    two.transport.sender().set_peers(at([(host(3), unused_address())]));
+    two.transport
+        .sender()
+        .set_peers(at([(host(3), unused_address())]));
     assert!(fetched().await.is_ok());
 }
 

@@ -185,5 +185,8 @@ async fn a_host_that_has_moved_is_found_at_the_address_in_the_configuration() {
     let (mut two, paths) = with_further(&authority, 2, 1, unused_address());
     paths.set_named([(host(1), one.transport.address())].into());
     exchange_messages(&mut one, &mut two).await;
-    assert_eq!(paths.route(host(1), unused_address()), one.transport.address());
+    assert_eq!(
+        paths.route(host(1), unused_address()),
+        one.transport.address()
+    );
 }

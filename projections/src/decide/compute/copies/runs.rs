@@ -169,7 +169,8 @@ impl Rules<'_> {
             let routines = (plan.schedule.name == DEFAULT_COPIES)
                 .then(|| self.begin_routines(&servers))
                 .flatten();
-            let claimed = self.run_claimed_event(plan, servers.iter().map(|(_, server)| server.id).collect());
+            let claimed =
+                self.run_claimed_event(plan, servers.iter().map(|(_, server)| server.id).collect());
             return Ok([claimed].into_iter().chain(routines).collect());
         }
         if self.compute.is_still_running(plan) {

@@ -327,11 +327,19 @@ fn check_network(list: AddressList, network: &IpNet) -> Result<(), Refused> {
     let shortest = if network.addr().is_ipv4() { v4 } else { v6 };
     if network.prefix_len() < shortest {
         let advice = format!("is too wide for a customer; use /{shortest} or a smaller network");
-        return Err(Refused::invalid("network", &format_network(network), advice));
+        return Err(Refused::invalid(
+            "network",
+            &format_network(network),
+            advice,
+        ));
     }
     if list == AddressList::Deny && special_within(network).is_some() {
         let advice = "has special addresses, which are never blocked";
-        return Err(Refused::invalid("network", &format_network(network), advice));
+        return Err(Refused::invalid(
+            "network",
+            &format_network(network),
+            advice,
+        ));
     }
     Ok(())
 }

@@ -372,7 +372,8 @@ impl Rules<'_> {
             .iter()
             .filter_map(|id| self.compute.server(*id))
             .filter(may_start);
-        let started = Vec::from_iter(servers_to_start.map(|server| self.power_set_event(server, true)));
+        let started =
+            Vec::from_iter(servers_to_start.map(|server| self.power_set_event(server, true)));
         Ok([vec![CustomerResumed { customer }.into()], started].concat())
     }
 

@@ -101,10 +101,13 @@ impl Rules<'_> {
             matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer)
         };
         let tests = Vec::from_iter(self.compute.open_tasks().filter(is_own));
-        if tests.len() >= MAX_RESTORE_TESTS || tests.iter().any(|task| task.server() == Some(point.server))
+        if tests.len() >= MAX_RESTORE_TESTS
+            || tests.iter().any(|task| task.server() == Some(point.server))
         {
             let detail = RefusalText::advised(
-                format!("a server has one restore test at a time, and a customer {MAX_RESTORE_TESTS}"),
+                format!(
+                    "a server has one restore test at a time, and a customer {MAX_RESTORE_TESTS}"
+                ),
                 format!("test {name} when `palisade tasks` shows that they have ended"),
             );
             return Err(Refused::conflict("vps_busy", detail));

@@ -297,7 +297,8 @@ impl Compute {
     /// Whether this host is among several that fell silent together and make up more than a third
     /// of the hosts that can run servers. Hosts on which Palisade has stopped cleanly do not count.
     fn is_one_of_many_silent(&self, host: HostId, last_heard: Timestamp) -> bool {
-        let at_once = last_heard.before(FAILED_TOGETHER_WITHIN)..=last_heard.after(FAILED_TOGETHER_WITHIN);
+        let at_once =
+            last_heard.before(FAILED_TOGETHER_WITHIN)..=last_heard.after(FAILED_TOGETHER_WITHIN);
         let others = self
             .fallen_silent()
             .iter()

@@ -116,7 +116,9 @@ impl Compute {
         for bridges in self.bridges.values_mut() {
             bridges.states.remove(&host);
         }
-        let lost_with_host = self.points().filter(|point| self.is_lost_with_host(point, host));
+        let lost_with_host = self
+            .points()
+            .filter(|point| self.is_lost_with_host(point, host));
         for (server, id, place) in Vec::from_iter(
             lost_with_host.map(|point| (point.server, point.id, point.place.clone())),
         ) {

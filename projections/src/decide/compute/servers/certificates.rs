@@ -122,7 +122,9 @@ impl<'a> Rules<'a> {
                 .require_all_names()
                 .and_then(|()| check_acme(&set.settings))
                 .map(|()| vec![set.into()]),
-            CertificateCommand::GiveNames { customer, names } => self.assign_names(customer, &names),
+            CertificateCommand::GiveNames { customer, names } => {
+                self.assign_names(customer, &names)
+            }
             CertificateCommand::Add {
                 name,
                 server: server_id,

@@ -293,7 +293,8 @@ impl<'a> Rules<'a> {
             Some(nic) => self.spec_with_copied_nics(&old, &nic, OldAddresses::KeptIfFree)?,
             None => old,
         };
-        self.compute.avoid_conflicts_with_original(&mut profile, id, false);
+        self.compute
+            .avoid_conflicts_with_original(&mut profile, id, false);
         let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
@@ -438,7 +439,8 @@ impl<'a> Rules<'a> {
         let compute = self.compute;
         let has_expired = |kept: &&KeptServer| {
             kept.until <= self.now.clock
-                || (compute.point_of_kept(kept).is_none() && compute.removal_blocking_undelete(kept).is_none())
+                || (compute.point_of_kept(kept).is_none()
+                    && compute.removal_blocking_undelete(kept).is_none())
         };
         let mut expired = compute.kept.servers.values().filter(has_expired);
         expired.find_map(|kept| self.purge(kept, PurgeCause::Expired).ok())

@@ -127,8 +127,13 @@ impl Rules<'_> {
         if !self.is_provider() {
             match present {
                 Some(present) => {
-                    spec.options.retain(|option| !is_provider_controlled(option));
-                    for option in present.options.iter().filter(|option| is_provider_controlled(option)) {
+                    spec.options
+                        .retain(|option| !is_provider_controlled(option));
+                    for option in present
+                        .options
+                        .iter()
+                        .filter(|option| is_provider_controlled(option))
+                    {
                         spec.set(option.clone());
                     }
                 }

@@ -70,7 +70,10 @@ impl<'a> Requirements<'a> {
 
     fn suits_processor(&self, capabilities: &HostCapabilities) -> bool {
         !self.lacks_virtualization(capabilities)
-            && capabilities.virtualization.newest_model_below(self.cpu_model).is_none()
+            && capabilities
+                .virtualization
+                .newest_model_below(self.cpu_model)
+                .is_none()
     }
 
     /// The requirements of a server that is new on a host, including memory and disk space.

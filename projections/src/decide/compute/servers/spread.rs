@@ -319,7 +319,9 @@ impl Rules<'_> {
     pub(super) fn place_for_spread(&self, needs: Requirements<'_>) -> Option<PoolRef> {
         let mut loads = Loads::of(self.compute);
         let id = self.new_id();
-        needs.must_fit.inspect(|spec| loads.add_affinities(id, spec));
+        needs
+            .must_fit
+            .inspect(|spec| loads.add_affinities(id, spec));
         let memory = needs.must_fit.map_or(0, |spec| spec.memory_bytes);
         self.compute
             .engine_hosts()

@@ -270,10 +270,14 @@ impl Rules<'_> {
         self.refuse_second_unsized_import(&spec)?;
         // A migrated machine has no manifest, and is switched off before its server starts.
         if let Some(original) = original {
-            self.compute.disable_trunks_if_original_may_run(&mut spec, original);
+            self.compute
+                .disable_trunks_if_original_may_run(&mut spec, original);
         }
-        self.compute
-            .avoid_conflicts_with_original(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
+        self.compute.avoid_conflicts_with_original(
+            &mut spec,
+            original.unwrap_or(self.new_id()),
+            with_trunks,
+        );
         let needs = Requirements {
             pool: pool.as_deref(),
             ..Requirements::with_capacity(&spec)
@@ -355,7 +359,8 @@ impl Rules<'_> {
         let is_on = new.is_on;
         let manifest_spec = new.spec.clone();
         let mut profile = self.spec_of(new, Some(id))?;
-        self.compute.avoid_conflicts_with_original(&mut profile, id, false);
+        self.compute
+            .avoid_conflicts_with_original(&mut profile, id, false);
         self.place_on(
             place.host,
             Requirements {

@@ -225,7 +225,8 @@ impl<'a> Rules<'a> {
         let source_spec = self.compute.spec_at_source(start_point);
         let mut profile = self.spec_at_site(site, policy, id, &source_spec)?;
         if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
-            self.compute.avoid_conflicts_with_original(&mut profile, id, false);
+            self.compute
+                .avoid_conflicts_with_original(&mut profile, id, false);
         }
         let place = self.place_on(
             start_point.place.host,
@@ -294,7 +295,8 @@ impl<'a> Rules<'a> {
         for address in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&address.network, policy) {
                 address.network = name.clone();
-                address.address = translated_into(address.address, range).unwrap_or(address.address);
+                address.address =
+                    translated_into(address.address, range).unwrap_or(address.address);
             }
         }
         if self.check_name_is_free(&old.name).is_err() {

@@ -20,7 +20,8 @@ use crate::decide::SYSTEM;
 
 /// The first and the longest delay after a failed order. The delay doubles with each failure. Let's
 /// Encrypt allows five failed validations of a name in an hour.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
+const RETRY_DELAYS: (Duration, Duration) =
+    (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
 /// For how long an order counts against the customer who has caused it.
 const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
 

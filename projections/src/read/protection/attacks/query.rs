@@ -301,7 +301,8 @@ impl AttackLog {
         selector: &Selector<'_>,
     ) -> impl Iterator<Item = Selected<'a>> {
         let segments = self.segments.iter().enumerate();
-        segments.filter_map(|(index, segment)| selector.select(segment, self.dropped_rows_of(index)))
+        segments
+            .filter_map(|(index, segment)| selector.select(segment, self.dropped_rows_of(index)))
     }
 
     fn pieces(&self, order: AttackOrder) -> impl Iterator<Item = Piece<'_>> {

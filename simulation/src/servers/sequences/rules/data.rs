@@ -108,7 +108,8 @@ impl World {
         named: &[Write],
         owner: Option<ServerKey>,
     ) -> bool {
-        let still_in_use = self.in_use(|server| Some(server) != owner && !self.is_being_removed(server));
+        let still_in_use =
+            self.in_use(|server| Some(server) != owner && !self.is_being_removed(server));
         self.judge.writes.release(named, &still_in_use)
     }
 

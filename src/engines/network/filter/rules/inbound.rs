@@ -127,7 +127,10 @@ pub(super) fn fixed_placeholders() -> [(&'static str, String); 10] {
     [
         ("$ASKED_SET", timed_set_properties(INBOUND_FLOWS)),
         ("$CROWDED_SET", timed_set_properties(OVERFLOW_GRACE)),
-        ("$SERVED_SET", timed_set_properties((MAX_SERVED, &retention))),
+        (
+            "$SERVED_SET",
+            timed_set_properties((MAX_SERVED, &retention)),
+        ),
         (
             "$BARRED_SET",
             timed_set_properties((MAX_BARRED, &format!("{BARRED_SECONDS}s"))),

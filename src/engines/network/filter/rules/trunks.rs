@@ -82,8 +82,12 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
         )
         .join(" ")
     };
-    let invites =
-        INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", match_text_at(64, start)));
+    let invites = INVITES.map(|start| {
+        format!(
+            "meta l4proto udp {} goto $ID_number",
+            match_text_at(64, start)
+        )
+    });
     let reflect_rule = |network: &IpNet| match network.addr() {
         IpAddr::V4(address) => format!("ip saddr {address} ip saddr set ip daddr ip daddr set {address} udp checksum set 0"),
         IpAddr::V6(address) => format!("ip6 saddr {address} ip6 saddr set ip6 daddr ip6 daddr set {address}"),
@@ -99,7 +103,10 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
             "$PREFIXES",
             &Vec::from_iter(settings.tolls.iter().map(rule)).join("\n"),
         )
-        .replace("$ENDINGS", &number_end_rules(&settings.emergency_numbers).join("\n"))
+        .replace(
+            "$ENDINGS",
+            &number_end_rules(&settings.emergency_numbers).join("\n"),
+        )
         .replace("$INVITES", &invites.join("\n"))
 }
 

@@ -43,9 +43,9 @@ impl BackgroundTask for RenewalWindowTask {
                 .await
         }
         .await;
-        let wait = authority
-            .not_before(now)
-            .map_or(USUAL_WAIT, |at| at.since(now).clamp(WAIT_BOUNDS.0, WAIT_BOUNDS.1));
+        let wait = authority.not_before(now).map_or(USUAL_WAIT, |at| {
+            at.since(now).clamp(WAIT_BOUNDS.0, WAIT_BOUNDS.1)
+        });
         self.next_polls.insert(issued.pem.key, now.after(wait));
         // Without an answer, the renewal time still follows from the certificate's lifetime.
         let window = window

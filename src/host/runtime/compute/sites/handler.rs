@@ -399,7 +399,9 @@ impl SiteHandler {
                 Err(_) => (FeedEntries::of(std::iter::empty()), blocked.lines().count()),
             };
             let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-            let file = files.put(entries.write().as_bytes()).map_err(unreachable_problem)?;
+            let file = files
+                .put(entries.write().as_bytes())
+                .map_err(unreachable_problem)?;
             Ok::<_, Problem>((file, (count(entries.len()), count(left_out))))
         });
         let (file, counts) = storing.await.map_err(unreachable_problem)??;
@@ -471,9 +473,9 @@ impl SiteHandler {
             .as_ref()
             .filter(|(point, _)| *point == copy.point)
             .map(|(_, pool)| pool);
-        let pool = existing_pool
-            .or(expected_pool)
-            .ok_or_else(|| unreachable_problem("another copy of this server has begun meanwhile"))?;
+        let pool = existing_pool.or(expected_pool).ok_or_else(|| {
+            unreachable_problem("another copy of this server has begun meanwhile")
+        })?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute
             .room_of_source(&site.name)

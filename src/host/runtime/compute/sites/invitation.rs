@@ -123,7 +123,9 @@ impl EngineHost {
             certificate: certificate.der().to_vec(),
             key: pair.serialize_der(),
         };
-        let length = u16::try_from(key.key.len()).map_err(key_problem)?.to_be_bytes();
+        let length = u16::try_from(key.key.len())
+            .map_err(key_problem)?
+            .to_be_bytes();
         let bytes = [&length[..], &key.key, &key.certificate].concat();
         Ok((
             key,

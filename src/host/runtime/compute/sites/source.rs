@@ -56,8 +56,8 @@ pub(super) struct Target {
 
 impl Target {
     async fn connect(&self) -> Result<RawStream, Problem> {
-        let (host, port) =
-            split_address(&self.address).ok_or_else(|| unreachable_problem("its address is none"))?;
+        let (host, port) = split_address(&self.address)
+            .ok_or_else(|| unreachable_problem("its address is none"))?;
         let resolving = timeout(CONNECT_TIMEOUT, actuators::resolver::resolve(host)).await;
         let addresses = resolving
             .map_err(|_| unreachable_problem("its name does not resolve"))?
@@ -73,7 +73,10 @@ impl Target {
                      `palisade site invite` there and `palisade site add` here pair them again",
                 )),
                 Ok(Err(error)) => Err(unreachable_problem(format!("{}: {error}", self.address))),
-                Err(_) => Err(unreachable_problem(format!("{} does not answer", self.address))),
+                Err(_) => Err(unreachable_problem(format!(
+                    "{} does not answer",
+                    self.address
+                ))),
             };
         }
         result
@@ -109,7 +112,8 @@ impl Target {
         &self,
         request: &SiteRequest,
     ) -> Result<T, Problem> {
-        let timeout_problem = |_| unreachable_problem(format!("the site {} does not answer in time", self.name));
+        let timeout_problem =
+            |_| unreachable_problem(format!("the site {} does not answer in time", self.name));
         timeout(REQUEST_TIMEOUT, self.open(request))
             .await
             .map_err(timeout_problem)?

@@ -28,11 +28,16 @@ pub(super) fn unreachable_problem(why: impl std::fmt::Display) -> Problem {
 
 pub(super) async fn send_frame(stream: &mut RawStream, frame: Frame) -> Result<(), Problem> {
     let written = timeout(SILENCE_TIMEOUT, write_frame(stream, frame)).await;
-    written.map_err(|_| unreachable_problem("it does not read"))?.map_err(unreachable_problem)
+    written
+        .map_err(|_| unreachable_problem("it does not read"))?
+        .map_err(unreachable_problem)
 }
 
 pub(super) async fn send(stream: &mut RawStream, message: &impl Serialize) -> Result<(), Problem> {
-    for part in serde_json::to_vec(message).map_err(unreachable_problem)?.chunks(MAX_BODY) {
+    for part in serde_json::to_vec(message)
+        .map_err(unreachable_problem)?
+        .chunks(MAX_BODY)
+    {
         send_frame(stream, Frame::Data(part.to_vec())).await?;
     }
     send_frame(stream, Frame::End).await

@@ -234,9 +234,8 @@ impl HandoverTask {
             BTreeSet::from_iter(compute.servers().chain(restorable).map(|server| server.id))
         };
         let previous_servers = std::mem::replace(&mut self.known, servers.clone());
-        let is_full_prune = self.next_prune <= now
-            && cluster.leader.is_some()
-            && cluster.applied == cluster.commit;
+        let is_full_prune =
+            self.next_prune <= now && cluster.leader.is_some() && cluster.applied == cluster.commit;
         if is_full_prune || !previous_servers.is_subset(&servers) {
             self.next_prune = if is_full_prune {
                 now + PRUNE_INTERVAL

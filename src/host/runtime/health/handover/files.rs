@@ -194,6 +194,8 @@ fn pause(compute: &Compute, local_host: HostId, server: &Server, tries: u32) -> 
     match interval(compute, local_host, server) {
         Some(interval) if server.is_on => interval,
         Some(_) => STOPPED_INTERVAL,
-        None => (RETRY_PAUSE_BOUNDS[0] * 2_u32.pow(tries.clamp(1, 10) - 1)).min(RETRY_PAUSE_BOUNDS[1]),
+        None => {
+            (RETRY_PAUSE_BOUNDS[0] * 2_u32.pow(tries.clamp(1, 10) - 1)).min(RETRY_PAUSE_BOUNDS[1])
+        }
     }
 }

@@ -59,7 +59,10 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
             drop,
         )
         .expect("it is folded");
-        assert!(have_same_state(&folded, &expected), "from {model} and {views}");
+        assert!(
+            have_same_state(&folded, &expected),
+            "from {model} and {views}"
+        );
     }
 }
 
