@@ -97,7 +97,7 @@ pub enum ClientError {
     #[error("send the request (does a console answer at this address, and with this protocol?)")]
     Http(#[from] hyper::Error),
     /// The host has closed the connection before a long body was sent.
-    #[error("the request has {0} bytes, and the host takes {USUAL_BODY} at most; shorten it")]
+    #[error("the request has {0} bytes, and the host takes {USUAL_MAX_BODY_BYTES} at most; shorten it")]
     TooLong(u64),
     #[error("build the request")]
     Request(#[from] hyper::http::Error),

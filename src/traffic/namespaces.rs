@@ -69,7 +69,7 @@ pub enum NamespaceError {
         source: io::Error,
     },
     /// The list of names could not be read.
-    #[error("read {KEPT_IN}")]
+    #[error("read {NETNS_DIRECTORY}")]
     List(#[source] io::Error),
 }
 

@@ -70,7 +70,7 @@ pub struct OfficeStats {
 #[derive(Debug, thiserror::Error)]
 pub enum OfficeError {
     /// Too many phones.
-    #[error("run {0} phones: an office has {PHONES} at most")]
+    #[error("run {0} phones: an office has {MAX_PHONES} at most")]
     Phones(u32),
     /// A port cannot be used.
     #[error("give a phone the port {0}")]

@@ -41,7 +41,7 @@ pub enum Report {
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
     /// No address, or too many.
-    #[error("listen on {0} addresses: a registrar takes 1 to {SOCKETS}")]
+    #[error("listen on {0} addresses: a registrar takes 1 to {MAX_SOCKETS}")]
     Addresses(usize),
     /// The unspecified address cannot be written into a record or a Via header.
     #[error("listen on {0}: name one address")]
