@@ -28,6 +28,7 @@ pub(crate) struct AuditQueue {
 }
 
 impl AuditQueue {
+    /// Queues a note. A refusal (a note with an error code) is queued only within the rate limit.
     pub(crate) fn push(&mut self, note: RequestNoted, now: Instant) {
         if self.waiting.len() < MAX_QUEUED_NOTES
             && (note.code.is_empty() || self.try_acquire(&note, now))

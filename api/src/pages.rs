@@ -77,13 +77,13 @@ impl RowOrderCache {
             .enumerate()
             .filter(|(_, cached)| cached.list == list)
             .max_by_key(|(_, cached)| *cached.as_of.end());
-        let same = last
+        let unchanged = last
             .filter(|(_, cached)| *cached.rows == *rows)
             .map(|(position, _)| position);
-        let order = match same.and_then(|position| row_orders.remove(position)) {
-            Some(same) => CachedRowOrder {
-                as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()),
-                ..same
+        let order = match unchanged.and_then(|position| row_orders.remove(position)) {
+            Some(unchanged) => CachedRowOrder {
+                as_of: as_of.min(*unchanged.as_of.start())..=as_of.max(*unchanged.as_of.end()),
+                ..unchanged
             },
             None => CachedRowOrder {
                 list,

@@ -275,32 +275,32 @@ impl Viewer<'_> {
     fn sees_compute(self, event: &ComputeEvent, at: Timestamp) -> bool {
         use ComputeEvent as E;
         let compute = &self.views.compute;
-        let customer = |name: &String| self.sees_customer(name, at);
-        let subject = |subject: &Subject| customer(&subject.customer);
-        let task = |id: TaskId| compute.task(id).is_some_and(|task| self.sees_task(task));
-        let batch = |id| {
+        let sees_customer = |name: &String| self.sees_customer(name, at);
+        let subject = |subject: &Subject| sees_customer(&subject.customer);
+        let sees_task = |id: TaskId| compute.task(id).is_some_and(|sees_task| self.sees_task(sees_task));
+        let sees_batch = |id| {
             compute
                 .batch(id)
-                .is_some_and(|batch| batch.is_shown_to(self.rights))
+                .is_some_and(|sees_batch| sees_batch.is_shown_to(self.rights))
         };
         let server = |id: ServerId| {
             compute
                 .server(id)
-                .is_some_and(|server| customer(&server.profile.customer))
+                .is_some_and(|server| sees_customer(&server.profile.customer))
         };
-        let network = |name: &str| {
+        let sees_network = |name: &str| {
             compute
                 .network(name)
-                .is_some_and(|found| customer(&found.customer))
+                .is_some_and(|found| sees_customer(&found.customer))
         };
-        let offered = |offer: &ImageOffer| match offer {
+        let sees_offer = |offer: &ImageOffer| match offer {
             ImageOffer::All => true,
-            ImageOffer::Customers(names) => names.iter().all(customer),
+            ImageOffer::Customers(names) => names.iter().all(sees_customer),
         };
         match event {
-            E::ServerAdded(added) => customer(&added.profile.customer),
+            E::ServerAdded(added) => sees_customer(&added.profile.customer),
             E::ServerChanged(changed) => {
-                customer(&changed.after.customer) && customer(&changed.before.customer)
+                sees_customer(&changed.after.customer) && sees_customer(&changed.before.customer)
             }
             E::ServerPowerSet(event) => subject(&event.subject),
             E::ServerObserved(event) => subject(&event.subject),
@@ -311,10 +311,10 @@ impl Viewer<'_> {
             E::ServerPurged(event) => subject(&event.subject),
             E::CustomerKept(_) | E::CustomerUndeleted(_) | E::CustomerPurged(_) => false,
             E::ServerEntered(event) => subject(&event.subject),
-            E::CallRecordsSet(set) => set.customer.as_ref().is_none_or(customer),
-            E::CustomerDescribed(new) => customer(&new.customer),
+            E::CallRecordsSet(set) => set.customer.as_ref().is_none_or(sees_customer),
+            E::CustomerDescribed(new) => sees_customer(&new.customer),
             E::AcmeSet(_) => false,
-            E::CertificateNamesGiven(given) => customer(&given.customer),
+            E::CertificateNamesGiven(given) => sees_customer(&given.customer),
             E::CertificateChanged(event) => event.server.as_ref().is_some_and(subject),
             E::CertificateIssued(event) => event.server.as_ref().is_some_and(subject),
             E::CertificateFailed(event) => {
@@ -324,11 +324,11 @@ impl Viewer<'_> {
             E::CertificateNoted(event) => subject(&event.subject),
             E::KeysExposed(event) => subject(&event.subject),
             E::CertificateRevoked(event) => subject(&event.subject),
-            E::BatchOrdered(event) => batch(event.batch),
-            E::BatchAdvanced(event) => batch(event.batch),
-            E::UpdateDefined(event) => batch(event.batch),
-            E::BatchCancelled(event) => batch(event.batch),
-            E::CallsRead(read) => customer(&read.customer),
+            E::BatchOrdered(event) => sees_batch(event.batch),
+            E::BatchAdvanced(event) => sees_batch(event.batch),
+            E::UpdateDefined(event) => sees_batch(event.batch),
+            E::BatchCancelled(event) => sees_batch(event.batch),
+            E::CallsRead(read) => sees_customer(&read.customer),
             E::PacketsFiltered(event) => subject(&event.subject),
             E::SipAnswered(event) => subject(&event.subject),
             E::RecoveryPointLost(event) => subject(&event.subject),
@@ -338,10 +338,10 @@ impl Viewer<'_> {
             E::ServerLocationSet(event) => subject(&event.subject),
             E::PowerAtSiteSet(event) => subject(&event.subject),
             E::ServerImported(event) => subject(&event.subject),
-            E::RecoveryPointKept(kept) => customer(&kept.point.profile.customer),
+            E::RecoveryPointKept(kept) => sees_customer(&kept.point.profile.customer),
             E::TaskStarted(started) => {
                 started.subject.iter().all(subject)
-                    && !matches!(&started.work, TaskKind::AddImage { offer, .. } if !offered(offer))
+                    && !matches!(&started.work, TaskKind::AddImage { offer, .. } if !sees_offer(offer))
                     && !matches!(
                         started.work,
                         TaskKind::AdoptPool(_)
@@ -350,11 +350,11 @@ impl Viewer<'_> {
                     )
             }
             E::TaskEnded(ended) => ended.subject.iter().all(subject),
-            E::TaskPlanned(event) => task(event.task),
-            E::TaskStepDone(event) => task(event.task),
-            E::TaskStepFailed(event) => task(event.task),
-            E::TaskHandedOver(event) => task(event.task),
-            E::TaskDeadlineSet(event) => task(event.task),
+            E::TaskPlanned(event) => sees_task(event.task),
+            E::TaskStepDone(event) => sees_task(event.task),
+            E::TaskStepFailed(event) => sees_task(event.task),
+            E::TaskHandedOver(event) => sees_task(event.task),
+            E::TaskDeadlineSet(event) => sees_task(event.task),
             E::LeasesWaived(waived) => waived.servers.iter().copied().all(server),
             E::LeftoversNoted(noted) => noted.task.map_or_else(
                 || {
@@ -363,21 +363,21 @@ impl Viewer<'_> {
                         .iter()
                         .all(|leftover| server(leftover.server))
                 },
-                task,
+                sees_task,
             ),
             E::LeftoverRemoved(removed) => server(removed.leftover.server),
-            E::NetworkDefined(defined) => customer(&defined.network.customer),
-            E::NetworkRemoved(event) => network(&event.name),
-            E::NetworkServicesSet(event) => network(&event.name),
-            E::NetworkClassified(event) => network(&event.network),
+            E::NetworkDefined(defined) => sees_customer(&defined.network.customer),
+            E::NetworkRemoved(event) => sees_network(&event.name),
+            E::NetworkServicesSet(event) => sees_network(&event.name),
+            E::NetworkClassified(event) => sees_network(&event.network),
             E::FaultObserved(_) | E::AddressRouted(_) => false,
             E::FenceKeySet(_) | E::PathProbed(_) | E::FenceStageSet(_) | E::ServersAsked(_) => {
                 false
             }
-            E::NetworkFenceSet(set) => network(&set.name),
-            E::NetworkReachSet(set) => network(&set.name),
+            E::NetworkFenceSet(set) => sees_network(&set.name),
+            E::NetworkReachSet(set) => sees_network(&set.name),
             E::ServerRanAlone(ran) => subject(&ran.subject),
-            E::NetworkRoutingSet(set) => network(&set.name),
+            E::NetworkRoutingSet(set) => sees_network(&set.name),
             E::ForwardSet(set) => subject(&set.subject),
             E::ReachabilityLost(event) => subject(&event.subject),
             E::RenewalRescheduled(event) => event.server.as_ref().is_some_and(subject),
@@ -388,31 +388,31 @@ impl Viewer<'_> {
             E::TestCallMade(event) => subject(&event.subject),
             E::DiallingLearned(event) => subject(&event.subject),
             E::TollCallsAllowed(event) => subject(&event.subject),
-            E::HomeCountrySet(set) => set.customer.as_ref().is_none_or(customer),
-            E::CustomerTollFraudSet(set) => customer(&set.customer),
-            E::BridgeObserved(event) => network(&event.network),
+            E::HomeCountrySet(set) => set.customer.as_ref().is_none_or(sees_customer),
+            E::CustomerTollFraudSet(set) => sees_customer(&set.customer),
+            E::BridgeObserved(event) => sees_network(&event.network),
             E::NetworkPolicySet(set) => {
-                network(&set.name) && set.policy.open_to.iter().all(customer)
+                sees_network(&set.name) && set.policy.open_to.iter().all(sees_customer)
             }
-            E::CustomerListed(event) => customer(&event.customer),
-            E::CustomerDelisted(event) => customer(&event.customer),
-            E::CustomerUnblocked(event) => customer(&event.customer),
-            E::CustomerCountriesSet(event) => customer(&event.customer),
-            E::UnblockEnded(event) => event.customer.iter().all(customer),
-            E::NetworkOffered(event) => network(&event.name) && event.customer.iter().all(customer),
+            E::CustomerListed(event) => sees_customer(&event.customer),
+            E::CustomerDelisted(event) => sees_customer(&event.customer),
+            E::CustomerUnblocked(event) => sees_customer(&event.customer),
+            E::CustomerCountriesSet(event) => sees_customer(&event.customer),
+            E::UnblockEnded(event) => event.customer.iter().all(sees_customer),
+            E::NetworkOffered(event) => sees_network(&event.name) && event.customer.iter().all(sees_customer),
             E::UsageRecorded(event) => event.servers.iter().all(|row| subject(&row.subject)),
-            E::QuotasSet(set) => customer(&set.customer),
-            E::LimitsImposed(imposed) => customer(&imposed.customer),
+            E::QuotasSet(set) => sees_customer(&set.customer),
+            E::LimitsImposed(imposed) => sees_customer(&imposed.customer),
             E::VolumeMeasured(event) => subject(&event.subject),
             E::PhonesCounted(event) => subject(&event.subject),
             E::OutageEnded(event) => subject(&event.outage.subject),
             E::RepositoryLocated(_) | E::PublicAddressesFound(_) => false,
-            E::ServerRemembered(known) => customer(&known.profile.customer),
+            E::ServerRemembered(known) => sees_customer(&known.profile.customer),
             E::TaskCharged(_) => false,
-            E::ImageDefined(defined) => offered(&defined.image.offer),
+            E::ImageDefined(defined) => sees_offer(&defined.image.offer),
             E::ScheduleDefined(defined) => match &defined.schedule.selection {
                 Selection::All => true,
-                Selection::Customer(name) => customer(name),
+                Selection::Customer(name) => sees_customer(name),
                 Selection::Listed(ids) => ids.iter().copied().all(server),
             },
             // Sites and repositories concern all customers.

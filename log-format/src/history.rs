@@ -130,11 +130,14 @@ impl<D: Disk> History<D> {
             .ok()
     }
 
+    /// Whether the chapter's files have yet to be fetched, and the write-ahead log reaches back to
+    /// `from`.
     fn is_awaited(&self, from: LogIndex, seal: &Seal) -> bool {
         self.wal.base().index < from
             && chapter::is_awaited(&*self.disk, &self.data, seal.chapter).unwrap_or_default()
     }
 
+    /// Whether the write-ahead log holds everything from `from` to the chapter's sealed end.
     fn is_in_log(&self, from: LogIndex, seal: &Seal) -> bool {
         self.wal.base().index < from && self.wal.term(seal.last.index) == Some(seal.last.term)
     }

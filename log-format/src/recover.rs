@@ -305,6 +305,8 @@ impl<F: DiskFile> FileScan<F> {
         Ok((!all_zero(padding)).then_some((start, length)))
     }
 
+    /// Reads the expected batch. The outer error is a failure of the disk; the inner one is a batch
+    /// that is missing or damaged.
     fn examine(&mut self) -> Result<Result<BatchHeader, BadBatch>, DiskError> {
         let sector = self.window.at(self.offset, SECTOR)?;
         if all_zero(sector) {

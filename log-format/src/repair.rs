@@ -295,8 +295,8 @@ fn fix_batch<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
     walk.tail.file.read_at(walk.tail.offset, &mut sector)?;
     match BatchHeader::read(&sector) {
         Some(header) if header.nonce == nonce && header.number == expected_number => {
-            let is_inside = walk.tail.offset.saturating_add(header.padded_bytes());
-            let is_inside = is_inside <= walk.tail.header.file_bytes;
+            let batch_end = walk.tail.offset.saturating_add(header.padded_bytes());
+            let is_inside = batch_end <= walk.tail.header.file_bytes;
             Ok((is_inside && header.flags == 0).then(|| Fix::Records(Box::new(header))))
         }
         Some(_) => Ok(None),

@@ -288,6 +288,7 @@ impl<D: Disk> Spool<D> {
             return Err(SpoolError::Poisoned);
         }
         let mut files = 0;
+        // The file that is being written is the last segment, and is never removed.
         while usize::from(self.place.is_some()) < self.segments.len()
             && let Some(oldest) = self
                 .segments
@@ -461,11 +462,11 @@ impl<D: Disk> Spool<D> {
 
     /// The header of the next file, with the spool's progress.
     fn next_header(&mut self, file_bytes: u64) -> FileHeader {
-        let stamp = (self.setup.stamps)();
+        let file_stamp = (self.setup.stamps)();
         FileHeader {
             identity: self.setup.identity,
             sequence: self.next_file,
-            nonce: stamp.nonce,
+            nonce: file_stamp.nonce,
             first_batch: self.next_batch,
             base: LogPosition {
                 index: LogIndex::new(self.last.sequence.get()),
@@ -473,7 +474,7 @@ impl<D: Disk> Spool<D> {
             },
             conf_state: ConfState::default(),
             previous_crc: 0,
-            created_at: stamp.created_at,
+            created_at: file_stamp.created_at,
             file_bytes,
         }
     }

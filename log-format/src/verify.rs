@@ -374,7 +374,7 @@ impl<D: Disk + Clone> LogView<D> {
             report.note(Problem::Stray(stray.clone()));
         }
         let (seals, pruned) = self.sound_chapters(&mut report);
-        let mut next = LogIndex::new(1);
+        let mut next_index = LogIndex::new(1);
         if seals
             .last()
             .map_or(LogIndex::default(), |seal| seal.last.index)
@@ -382,8 +382,8 @@ impl<D: Disk + Clone> LogView<D> {
             < report.first
         {
             let from = report.sealed.next();
-            next = report.first;
-            report.note(Problem::Gap { from, first: next });
+            next_index = report.first;
+            report.note(Problem::Gap { from, first: next_index });
         }
         let forced_cluster_starts = self.forced_cluster_starts(&seals);
         let seals = seals
@@ -399,10 +399,10 @@ impl<D: Disk + Clone> LogView<D> {
             erases_old: false,
             check,
         };
-        for entry in self.entries(next) {
+        for entry in self.entries(next_index) {
             match entry {
                 Ok(entry) => {
-                    next = entry.index.next();
+                    next_index = entry.index.next();
                     let envelope = report.count(&entry);
                     let events = envelope.iter().flat_map(|envelope| &envelope.events);
                     for recorded in events {
@@ -413,7 +413,7 @@ impl<D: Disk + Clone> LogView<D> {
                     }
                 }
                 Err(source) => report.note(Problem::Unreadable {
-                    index: next,
+                    index: next_index,
                     source,
                 }),
             }

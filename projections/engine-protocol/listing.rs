@@ -130,6 +130,7 @@ impl Listing {
         };
         for record in records {
             let (path, listed) = Listed::parse(record).ok_or_else(|| excerpt(record))?;
+            // Keep plain files, directories, links and pipes.
             if !path.is_empty() && "fdlp".contains(listed.kind) {
                 listing.files.insert(path, listed);
             }

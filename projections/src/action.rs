@@ -24,7 +24,7 @@ pub struct Target {
 pub(crate) struct Audited {
     /// The action's name, as `resource.verb`. Exports contain these names, so they never change.
     action: &'static str,
-    /// The fields that name targets, each with the target's kind.
+    /// Pairs of the name of an event's field and the kind of the target that this field names.
     pub(crate) targets: &'static [(&'static str, &'static str)],
 }
 
@@ -258,6 +258,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
     Some(Audited { action, targets })
 }
 
+/// The events of an entry, without those of which the entry also has a permanent copy.
 pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     // If a description's texts expire, the entry also has a permanent copy of that event.
     let is_copied = |recorded: &&Recorded| {

@@ -394,10 +394,10 @@ pub fn count_fitting_in_event(alerts: &[Alert]) -> usize {
                 .chain(servers)
                 .sum::<usize>()
     };
-    let mut sum = 0;
+    let mut total_bytes = 0;
     let fits = |alert: &&Alert| {
-        sum += bytes(alert);
-        sum <= MAX_EVENT_BYTES
+        total_bytes += bytes(alert);
+        total_bytes <= MAX_EVENT_BYTES
     };
     alerts.iter().take_while(fits).count()
 }

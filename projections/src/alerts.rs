@@ -212,11 +212,12 @@ fn truncate_text(text: &str) -> String {
     text.chars().take(MAX_TEXT_CHARACTERS).collect()
 }
 
-/// An alert's text with its error and its servers. `sees` says which customers the reader may see.
-pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
+/// An alert's text with its error and its servers. `may_see_customer` says which customers the
+/// reader may see.
+pub fn sentence(alert: &Alert, may_see_customer: impl Fn(&str) -> bool) -> String {
     let mut sentence = alert.text.clone();
     let visible_servers =
-        Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.customer)));
+        Vec::from_iter(alert.servers.iter().filter(|server| may_see_customer(&server.customer)));
     if !alert.error.is_empty() && visible_servers.len() == alert.servers.len() {
         sentence = format!("{sentence}: {}", alert.error);
     }

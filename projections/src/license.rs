@@ -152,6 +152,7 @@ impl LicenseFile {
             .map_err(LicenseRefused::BadTerms)
     }
 
+    /// The public key that the claims name, if the signature is valid for that key.
     fn signer(&self) -> Option<[u8; 32]> {
         let claims: Value = serde_json::from_str(&self.claims).ok()?;
         let authority: [u8; 32] = BASE64

@@ -336,14 +336,14 @@ impl<'a> Readiness<'a> {
 
 /// What the death of this host would mean now.
 pub fn forecast<'a>(hosting: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
-    let is_out = |host_id| {
+    let is_unavailable = |host_id| {
         host_id == host
             || hosting
                 .compute
                 .fault_since(host_id, &HostFault::Stalled)
                 .is_some()
     };
-    let keeps_majority = cluster.keeps_majority_without(is_out);
+    let keeps_majority = cluster.keeps_majority_without(is_unavailable);
     let outcomes = hosting.compute.forecast(host, keeps_majority, hosting.now);
     HostForecast {
         host,
@@ -507,14 +507,14 @@ fn beyond_hook_limits<'a>(
     compute: &Compute,
     host: &HostForecast<'a>,
 ) -> Vec<(GapKind, &'a Server)> {
-    let mut switched = BTreeMap::<String, BTreeSet<_>>::new();
+    let mut switched_by_hook = BTreeMap::<String, BTreeSet<_>>::new();
     let mut exceeds_limit = |address| {
         compute
             .network_with(address)
             .and_then(|network| compute.routing_of(network).on_move)
             .is_some_and(|hook| {
                 let limit = compute.hook_limit(&hook);
-                let addresses = switched.entry(hook).or_default();
+                let addresses = switched_by_hook.entry(hook).or_default();
                 let has_room = limit.is_none_or(|limit| addresses.len() < limit as usize);
                 !(addresses.contains(&address) || (has_room && addresses.insert(address)))
             })
@@ -575,7 +575,7 @@ fn backed_up<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
         repository.is_some_and(|repository| repository.is_outside_of(server.place.host))
             || matches!(point.purpose, SnapshotPurpose::SentToSite(_))
     };
-    let is_kept_up = |point: &RecoveryPoint| {
+    let is_refreshed_on_time = |point: &RecoveryPoint| {
         let mut plans = hosting
             .compute
             .plans_of(server)
@@ -595,7 +595,7 @@ fn backed_up<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
             .iter()
             .rev()
             .filter(is_outside)
-            .any(is_kept_up),
+            .any(is_refreshed_on_time),
     }
 }
 

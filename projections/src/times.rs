@@ -132,15 +132,16 @@ fn offset(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
 
 /// Parses an offset of the form `02`, `0200` or `02:00`.
 fn seconds_of(digits: &[u8]) -> Result<i32, NotATime> {
-    let pair = |tens: u8, ones: u8, max: i32| {
+    // 48 is the ASCII code of `0`.
+    let two_digits = |tens: u8, ones: u8, max: i32| {
         let number = (i32::from(tens) - 48) * 10 + i32::from(ones) - 48;
         (tens.is_ascii_digit() && ones.is_ascii_digit() && number <= max)
             .then_some(number)
             .ok_or(NotATime::Form)
     };
     match *digits {
-        [a, b] => Ok(pair(a, b, 23)? * 3_600),
-        [a, b, c, d] | [a, b, b':', c, d] => Ok(pair(a, b, 23)? * 3_600 + pair(c, d, 59)? * 60),
+        [a, b] => Ok(two_digits(a, b, 23)? * 3_600),
+        [a, b, c, d] | [a, b, b':', c, d] => Ok(two_digits(a, b, 23)? * 3_600 + two_digits(c, d, 59)? * 60),
         _ => Err(NotATime::Form),
     }
 }

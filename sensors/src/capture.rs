@@ -73,7 +73,8 @@ pub enum OpenCapture {
 pub struct LiveCapture {
     short: Capture<Active>,
     long: Capture<Active>,
-    /// Frames that were read from `long` before their start appeared in the main buffer.
+    /// Frames that were read from the buffer for long ones before their start appeared in the main
+    /// buffer.
     ahead: LongFrames,
     device: String,
     link: LinkType,
@@ -88,8 +89,8 @@ pub struct LiveCapture {
 impl LiveCapture {
     /// Opens a device (`any` for all) for SIP on these ports.
     pub fn open(device: &str, ports: &[PortRange]) -> Result<Self, OpenCapture> {
-        // The kernel serves the newest capture first. `long` is opened last, so a long frame is
-        // always there by the time its start is.
+        // The kernel serves the newest capture first. The one for long frames is opened last, so a
+        // long frame is always there by the time its start is.
         let (short, short_mib) = activate(device, SHORT_SNAPLEN, &SHORT_MIB)?;
         let (long, long_mib) = activate(device, LONG_SNAPLEN, &LONG_MIB)?;
         let mut opened = Self {
@@ -116,9 +117,9 @@ impl LiveCapture {
     /// With `has_marks`, [`is_marked`] recognises the frames that port filters have marked. Only
     /// Ethernet devices can do that: for others, libpcap rewrites its program.
     pub fn watch(&mut self, ports: &[PortRange], has_marks: bool) -> Result<(), OpenCapture> {
-        let failed = |source| OpenCapture::Filter {
+        let failed = |last_refusal| OpenCapture::Filter {
             device: self.device.clone(),
-            source,
+            source: last_refusal,
         };
         let is_ethernet = self.link == LinkType::Ethernet;
         let mut programs = Vec::from(
@@ -126,14 +127,14 @@ impl LiveCapture {
         );
         programs.dedup();
         self.is_filtered = false;
-        let mut source = std::io::ErrorKind::OutOfMemory.into();
+        let mut last_refusal = std::io::ErrorKind::OutOfMemory.into();
         for program in programs {
             // Ethernet's filter is attached directly, since libpcap would hide the kernel's
             // refusal. Other links have no VLANs, so their filter is a third as long.
             if is_ethernet {
                 let compiled = self.short.compile(&program, true).map_err(failed)?;
                 if let Err(refusal) = marks::attach(&self.short, &compiled) {
-                    source = refusal;
+                    last_refusal = refusal;
                     continue;
                 }
             }
@@ -151,7 +152,7 @@ impl LiveCapture {
             .map_err(failed)?;
         Err(OpenCapture::Unfiltered {
             device: self.device.clone(),
-            source,
+            source: last_refusal,
         })
     }
 
@@ -243,10 +244,10 @@ impl LiveCapture {
     }
 }
 
-/// Opens a capture of `bytes` bytes of each frame, with the first buffer size that is available.
+/// Opens a capture of `snaplen` bytes of each frame, with the first buffer size that is available.
 fn activate(
     device: &str,
-    bytes: i32,
+    snaplen: i32,
     sizes_mib: &[i32],
 ) -> Result<(Capture<Active>, i32), OpenCapture> {
     let mut last_error = pcap::Error::InvalidString;
@@ -255,7 +256,7 @@ fn activate(
             capture
                 .immediate_mode(true)
                 .buffer_size(mib * 1024 * 1024)
-                .snaplen(bytes)
+                .snaplen(snaplen)
                 .promisc(is_promiscuous(device))
                 .precision(Precision::Nano)
                 .open()?

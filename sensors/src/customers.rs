@@ -21,7 +21,7 @@ impl CustomerPasses {
     /// Takes the systems, the allowed sources and the unblocked sources of each customer. Neither
     /// systems nor the sources of one customer overlap.
     pub fn new(customers: impl Iterator<Item = (Vec<Range>, Vec<Range>, Vec<IpAddr>)>) -> Self {
-        let mut passes = Self::default();
+        let mut exemptions = Self::default();
         for (systems, allowed, unblocked) in customers {
             let unblocked = unblocked
                 .into_iter()
@@ -34,16 +34,16 @@ impl CustomerPasses {
             );
             if !sources.is_empty() {
                 sources.sort_unstable();
-                passes.systems.extend(
+                exemptions.systems.extend(
                     systems
                         .into_iter()
-                        .map(|range| (range, passes.sources.len())),
+                        .map(|range| (range, exemptions.sources.len())),
                 );
-                passes.sources.push(sources);
+                exemptions.sources.push(sources);
             }
         }
-        passes.systems.sort_unstable();
-        passes
+        exemptions.systems.sort_unstable();
+        exemptions
     }
 
     /// Whether the kernel lets the source through to this system although it is blocked.
@@ -56,6 +56,8 @@ impl CustomerPasses {
         self.find(source, system) == Some(true)
     }
 
+    /// `Some(true)` if the source is allowlisted at the system, `Some(false)` if it is only
+    /// unblocked.
     fn find(&self, source: IpAddr, system: IpAddr) -> Option<bool> {
         value_of(self.sources.get(value_of(&self.systems, system)?)?, source)
     }

@@ -110,19 +110,19 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
     let too_short = ParseError::Short(payload.len());
     let (header, rest) = payload.split_first_chunk::<HEADER>().ok_or(too_short)?;
     let [i0, i1, flags, more_flags, q0, q1, a0, a1, n0, n1, d0, d1] = *header;
-    let count = |high, low| u16::from_be_bytes([high, low]);
-    let (question, rest) = if count(q0, q1) == 0 {
+    let be_u16 = |high, low| u16::from_be_bytes([high, low]);
+    let (question, rest) = if be_u16(q0, q1) == 0 {
         (None, rest)
     } else {
         let (question, rest) = read_question(rest, payload.len())?;
         (Some(question), rest)
     };
-    let answers = count(a0, a1);
+    let answers = be_u16(a0, a1);
     let direction = if flags & 0x80 == 0 {
         // A query has no other records before the additional ones. If it does, they are not read.
-        let is_plain = count(q0, q1) == 1 && answers == 0 && count(n0, n1) == 0;
+        let is_plain = be_u16(q0, q1) == 1 && answers == 0 && be_u16(n0, n1) == 0;
         let udp_size = if is_plain {
-            find_udp_size(rest, count(d0, d1))
+            find_udp_size(rest, be_u16(d0, d1))
         } else {
             None
         };
@@ -138,7 +138,7 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
         }
     };
     Ok(Packet {
-        id: count(i0, i1),
+        id: be_u16(i0, i1),
         direction,
         operation: flags >> 3 & 0x0f,
         question,
@@ -187,7 +187,8 @@ fn find_udp_size(mut bytes: &[u8], records: u16) -> Option<u16> {
     None
 }
 
-/// Skips a name, which may end with a pointer.
+/// Skips a name, which may end with a pointer. Returns whether it is the root, and the bytes after
+/// it.
 fn skip_name(mut bytes: &[u8]) -> Option<(bool, &[u8])> {
     let is_root = bytes.first() == Some(&0);
     let mut left = MAX_NAME;

@@ -112,6 +112,8 @@ impl Duplicates {
         deltas
     }
 
+    /// Records a report, unless another sensor has just made the same one. Returns whether it was
+    /// recorded.
     fn record_first_report(&mut self, sensor: usize, hash: u64, now: Timestamp) -> bool {
         let known = self.reported.get(&hash);
         if known.is_some_and(|(first, at)| *first != sensor && now.since(*at) < DUPLICATE_WINDOW) {

@@ -409,7 +409,8 @@ impl Engine {
         self.run_neighbours(now, findings, Self::end);
     }
 
-    /// Whether the kernel drops the packets of this source, so that they are only counted.
+    /// Returns whether the kernel drops the packets of this source. If so, the packet is only
+    /// counted, and a source that goes on sending is reported again.
     #[inline(always)]
     fn is_blocked(
         &mut self,
@@ -418,10 +419,10 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) -> bool {
         let (source, to) = ends;
-        let passes = || {
+        let arrives_despite_block = || {
             self.prepared.policy.customers.lets_through(source, to) || self.effects.is_reached(to)
         };
-        match self.blocked.check(source, seen.now, passes) {
+        match self.blocked.check(source, seen.now, arrives_despite_block) {
             FirstCheck::NotBlocked => false,
             FirstCheck::Expired => {
                 self.mark_unblocked(source);

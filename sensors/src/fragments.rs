@@ -87,8 +87,8 @@ struct Sender {
 struct Partial {
     began: Timestamp,
     bytes: Vec<u8>,
-    /// Begin and end of the received parts, in order and without overlap, so one for each [`UNIT`]
-    /// at most. Only a fragment that continues the last part is joined to it.
+    /// Begin and end of the received parts, in order and without overlap, so one for each eight
+    /// bytes at most. Only a fragment that continues the last part is joined to it.
     parts: Vec<(usize, usize)>,
     /// The highest end of a fragment.
     length: usize,

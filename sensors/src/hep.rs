@@ -288,7 +288,7 @@ pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
         ..
     } = *report;
     let mut bytes = [&MAGIC[..], &[0, 0]].concat();
-    let mut chunk = |kind: u16, value: &[u8]| {
+    let mut push_chunk = |kind: u16, value: &[u8]| {
         let length = u16::try_from(value.len() + CHUNK_HEADER).ok()?;
         bytes.extend_from_slice(&[0, 0]);
         bytes.extend_from_slice(&kind.to_be_bytes());
@@ -297,37 +297,38 @@ pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
         Some(())
     };
     let is_v4 = source.is_ipv4() && destination.is_ipv4();
-    chunk(kind::FAMILY, &[if is_v4 { 2 } else { 10 }])?;
-    chunk(kind::TRANSPORT, &[transport.number()])?;
+    // 2 and 10 are Linux's AF_INET and AF_INET6.
+    push_chunk(kind::FAMILY, &[if is_v4 { 2 } else { 10 }])?;
+    push_chunk(kind::TRANSPORT, &[transport.number()])?;
     match (source, destination) {
         (IpAddr::V4(source), IpAddr::V4(destination)) => {
-            chunk(kind::SOURCE_V4, &source.octets())?;
-            chunk(kind::DESTINATION_V4, &destination.octets())?;
+            push_chunk(kind::SOURCE_V4, &source.octets())?;
+            push_chunk(kind::DESTINATION_V4, &destination.octets())?;
         }
         (source, destination) => {
-            chunk(kind::SOURCE_V6, &octets(source))?;
-            chunk(kind::DESTINATION_V6, &octets(destination))?;
+            push_chunk(kind::SOURCE_V6, &octets(source))?;
+            push_chunk(kind::DESTINATION_V6, &octets(destination))?;
         }
     }
-    chunk(kind::SOURCE_PORT, &source_port.to_be_bytes())?;
-    chunk(kind::DESTINATION_PORT, &destination_port.to_be_bytes())?;
+    push_chunk(kind::SOURCE_PORT, &source_port.to_be_bytes())?;
+    push_chunk(kind::DESTINATION_PORT, &destination_port.to_be_bytes())?;
     if let Some(at) = at {
         let seconds = at.nanos() / 1_000_000_000;
         let nanos = at.nanos() % 1_000_000_000;
-        chunk(kind::SECONDS, &u32::try_from(seconds).ok()?.to_be_bytes())?;
-        chunk(
+        push_chunk(kind::SECONDS, &u32::try_from(seconds).ok()?.to_be_bytes())?;
+        push_chunk(
             kind::MICROSECONDS,
             &u32::try_from(nanos / 1_000).ok()?.to_be_bytes(),
         )?;
     }
-    chunk(kind::PROTOCOL, &[SIP])?;
-    chunk(kind::AGENT, &agent.to_be_bytes())?;
+    push_chunk(kind::PROTOCOL, &[SIP])?;
+    push_chunk(kind::AGENT, &agent.to_be_bytes())?;
     for (kind, value) in [(kind::KEY, key), (kind::CORRELATION, correlation)] {
         if !value.is_empty() {
-            chunk(kind, value)?;
+            push_chunk(kind, value)?;
         }
     }
-    chunk(kind::PAYLOAD, payload)?;
+    push_chunk(kind::PAYLOAD, payload)?;
     let length = u16::try_from(bytes.len()).ok()?.to_be_bytes();
     bytes.get_mut(4..HEADER)?.copy_from_slice(&length);
     Some(bytes)

@@ -99,16 +99,16 @@ pub(crate) enum Carried<'a> {
 /// [`decode`] gives the same result for these, and reads all others.
 #[inline(always)]
 pub(crate) fn decode_usual<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
-    let (ether_type, ip) = match frame.link {
+    let (ether_type_offset, ip_offset) = match frame.link {
         LinkType::Ethernet => (12, 14),
         LinkType::LinuxCooked => (14, 16),
         LinkType::LinuxCooked2 => (0, 20),
         LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => return None,
     };
-    let [8, 0, ..] = frame.bytes.get(ether_type..)? else {
+    let [8, 0, ..] = frame.bytes.get(ether_type_offset..)? else {
         return None;
     };
-    let bytes = frame.bytes.get(ip..)?;
+    let bytes = frame.bytes.get(ip_offset..)?;
     // Version and header length, total length, no flag but "don't fragment", no offset, UDP.
     let [
         0x45,
@@ -254,7 +254,9 @@ pub(crate) fn read_ether_type(mut ether_type: u16, mut bytes: &[u8]) -> Option<C
             IPV4 | IPV6 => return read_ip(bytes),
             // 802.1Q, 802.1ad and its predecessor.
             0x8100 | 0x88a8 | 0x9100 => (ether_type, bytes) = take_u16(bytes.get(2..)?)?,
+            // MPLS, unicast and multicast.
             0x8847 | 0x8848 => return read_mpls(bytes),
+            // A PPPoE session.
             0x8864 => return read_pppoe(bytes),
             _ => return Some(Carried::Packet(Packet::NotIp)),
         }
@@ -270,6 +272,7 @@ fn read_pppoe(bytes: &[u8]) -> Option<Carried<'_>> {
         .unwrap_or(rest);
     let (protocol, rest) = take_u16(rest)?;
     match (*version, *code, protocol) {
+        // Version 1 and type 1, session data, and PPP's numbers for IPv4 and IPv6.
         (0x11, 0, 0x0021 | 0x0057) => read_ip(rest),
         _ => Some(Carried::Packet(Packet::NotIp)),
     }
@@ -439,6 +442,7 @@ fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'sta
     let quote = bytes.get(8..)?;
     let (source, victim, quoted_protocol, ports): (IpAddr, IpAddr, u8, &[u8]) =
         match (protocol, kind) {
+            // ICMP, type 3.
             (1, 3) => {
                 let header: &[u8; 20] = quote.first_chunk()?;
                 let [
@@ -471,6 +475,7 @@ fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'sta
                     ports,
                 )
             }
+            // ICMPv6, type 1.
             (58, 1) => {
                 let source = Ipv6Addr::from(*quote.get(8..)?.first_chunk::<16>()?);
                 let victim = Ipv6Addr::from(*quote.get(24..)?.first_chunk::<16>()?);

@@ -228,6 +228,8 @@ impl NonceEcho {
     }
 
     /// Notes that a victim sent a nonce to a source.
+    /// `by` is the victim, `to` the source, and `is_ours` says whether the victim is one of our
+    /// systems.
     pub(crate) fn sent(
         &mut self,
         to: IpAddr,

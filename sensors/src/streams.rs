@@ -383,13 +383,13 @@ impl Streams {
             return;
         };
         let (sender, other) = connection.halves_mut(side);
-        let has_sent = other.order.has_sent_before(acknowledged);
-        let has_heard = other
+        let acknowledges_data = other.order.has_sent_before(acknowledged);
+        let acknowledges_syn = other
             .opened
             .is_some_and(|opened| other.order.has_sent_since(opened, acknowledged));
-        let is_newly_proven = has_sent && !other.is_proven || has_heard && !sender.is_proven;
-        other.is_proven |= has_sent;
-        sender.is_proven |= has_heard;
+        let is_newly_proven = acknowledges_data && !other.is_proven || acknowledges_syn && !sender.is_proven;
+        other.is_proven |= acknowledges_data;
+        sender.is_proven |= acknowledges_syn;
         // The sender received more than the sensor saw: the capture lost segments.
         let is_behind = sender.is_proven
             && other.is_proven

@@ -108,8 +108,10 @@ impl Records {
         self.left = length.saturating_sub(1);
         self.is_broken = major != 3 || length > MAX_RECORD;
         match kind {
+            // Handshake type 1 is the ClientHello.
             HANDSHAKE if first == 1 && length >= MIN_CLIENT_HELLO => {}
             HANDSHAKE => self.has_other_handshakes = true,
+            // Alert level 2 is fatal.
             ALERT => self.has_fatal_alert |= first == 2 && length == 2 && !self.has_encrypted,
             APPLICATION_DATA => {
                 self.has_data |=

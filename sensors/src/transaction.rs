@@ -48,7 +48,7 @@ type Request<'m, 'b> = (&'m Message<'b>, Option<&'b [u8]>);
 /// The request that a final response answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answered {
-    /// A request with credentials, and its key for [`Transactions::settle`].
+    /// A request with credentials, and the key of its transaction.
     Attempt(Attempt, u64),
     /// A request that was rejected before: the response is a retransmission.
     Again,

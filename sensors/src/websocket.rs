@@ -214,6 +214,7 @@ impl Deframer {
         };
         let is_compressed = first & 0x40 != 0;
         let is_allowed = match frame.opcode {
+            // Opcodes: 0 continuation, 1 text, 2 binary, 8 close, 9 ping, 10 pong.
             0 => self.is_in_message && !is_compressed,
             1 | 2 => !self.is_in_message,
             8..=10 => frame.is_final && length <= MAX_CONTROL && !is_compressed,

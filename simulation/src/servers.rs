@@ -325,11 +325,11 @@ impl Site {
                 self.kill_service(*host, context.now + downtime);
             }
             if self.prng.chance_per_mille(4) {
-                let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
+                let long_absence = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
                 let absence = if self.prng.chance_per_mille(300) {
                     LeaseAbsence::ShutDown
                 } else {
-                    long
+                    long_absence
                 };
                 self.stop_in_order(*host, absence, context.now);
             }

@@ -88,16 +88,16 @@ impl SpoolThread {
 
     /// Starts with the queued orders. Records after a read are written on their own.
     pub(crate) fn take(&mut self) {
-        let mut is_read = false;
-        let is_together = |order: &&SpoolOrder| {
-            is_read |= matches!(order, SpoolOrder::LeaveBehind | SpoolOrder::Read { .. });
-            !(is_read && matches!(order, SpoolOrder::Append(_)))
+        let mut has_seen_read = false;
+        let belongs_to_group = |order: &&SpoolOrder| {
+            has_seen_read |= matches!(order, SpoolOrder::LeaveBehind | SpoolOrder::Read { .. });
+            !(has_seen_read && matches!(order, SpoolOrder::Append(_)))
         };
         let group_len = self
             .queue
             .iter()
             .take(GROUP)
-            .take_while(is_together)
+            .take_while(belongs_to_group)
             .count();
         self.in_flight = Some(self.queue.drain(..group_len).collect());
     }
@@ -107,7 +107,7 @@ impl SpoolThread {
         let mut reports = Vec::new();
         let mut durable = Vec::new();
         let mut refused = Vec::new();
-        let (Some(keeper), Some(orders)) = (&mut self.worker, self.in_flight.take()) else {
+        let (Some(worker), Some(orders)) = (&mut self.worker, self.in_flight.take()) else {
             return Finished {
                 told: reports,
                 durable,
@@ -120,13 +120,13 @@ impl SpoolThread {
             SpoolOrder::Taken(_) | SpoolOrder::LeaveBehind | SpoolOrder::Read { .. } => None,
         });
         let records: Vec<SpoolRecord> = records.collect();
-        let result = keeper.carry_out(orders, &mut |answer| reports.push(answer));
+        let result = worker.carry_out(orders, &mut |answer| reports.push(answer));
         // After an error there is no report. If there was space for only some records, these are
         // written.
         if result.is_ok() {
             (durable, refused) = records
                 .into_iter()
-                .partition(|record| record.sequence <= keeper.last());
+                .partition(|record| record.sequence <= worker.last());
         }
         Finished {
             told: reports,
@@ -139,10 +139,10 @@ impl SpoolThread {
     /// Prepares spare files. Errors there do not affect the spool.
     pub(crate) fn prepare_spare(&mut self) {
         if self.in_flight.is_none()
-            && let Some(keeper) = self.worker.as_mut()
+            && let Some(worker) = self.worker.as_mut()
         {
             for _ in 0..SPARE_STEPS {
-                let _ = keeper.prepare_spare();
+                let _ = worker.prepare_spare();
             }
         }
     }

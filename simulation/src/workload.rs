@@ -217,8 +217,8 @@ impl Workload {
                 networks: vec![network],
             };
         }
-        let is_for_good = list == AddressList::Deny && seconds % 4 == 1;
-        let expiry = if is_for_good {
+        let is_permanent = list == AddressList::Deny && seconds % 4 == 1;
+        let expiry = if is_permanent {
             Expiry::Never
         } else {
             Expiry::After(seconds)

@@ -522,8 +522,8 @@ impl World {
         }
         let gap = self.workload.sense_gap();
         self.schedule(gap, Event::Sense(id));
-        let belongs = self.members.contains(&id);
-        let Some(host) = self.hosts.get(&id).filter(|host| belongs && host.is_up()) else {
+        let is_member = self.members.contains(&id);
+        let Some(host) = self.hosts.get(&id).filter(|host| is_member && host.is_up()) else {
             return;
         };
         let process_id = host.process_id();

@@ -219,14 +219,14 @@ impl Fetcher {
     /// A copy of this fetcher for one server. With `may_be_inside`, every address is allowed, which
     /// is for servers that were configured at a host's shell.
     fn for_server(&self, may_be_inside: bool) -> Self {
-        let mut guard = self.clone();
+        let mut fetcher = self.clone();
         if may_be_inside {
-            guard
+            fetcher
                 .outside
                 .allow
                 .extend([IpNet::V4(Default::default()), IpNet::V6(Default::default())]);
         }
-        guard
+        fetcher
     }
 
     /// Why a URL will be refused, as far as that is known without resolving a name.
@@ -503,6 +503,7 @@ impl Fetcher {
         let mut pinned =
             Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok));
         roots.add_parsable_certificates(pinned.iter().cloned());
+        // Certificates are pinned only if they were configured, never those of the system's bundle.
         pinned.retain(|_| self.outside.ca.is_some() || self.authorities.is_some());
         if roots.is_empty() {
             return Err(refuse("it holds no certificate".to_owned()));

@@ -64,17 +64,17 @@ impl Accounts {
     /// The account of the phone at `peer` that calls itself `user`; `None` if the peer is not a
     /// phone.
     pub(crate) fn of(&self, peer: SocketAddr, user: &str) -> Option<&str> {
-        let from = |port| {
+        let phones_from_port = |port| {
             self.phones
                 .range((SocketAddr::new(peer.ip(), port), String::new())..)
         };
-        let at_port = || from(peer.port()).take_while(|(address, _)| *address == peer);
-        let mut at_address = from(0).take_while(|(address, _)| address.ip() == peer.ip());
+        let at_port = || phones_from_port(peer.port()).take_while(|(address, _)| *address == peer);
+        let mut at_address = phones_from_port(0).take_while(|(address, _)| address.ip() == peer.ip());
         // Some phones append a suffix to their account name in their Contact.
-        let named = at_port()
+        let matching_user = at_port()
             .filter(|(_, account)| user.starts_with(account))
             .last();
-        let found = named
+        let found = matching_user
             .or_else(|| at_port().next())
             .or_else(|| at_address.find(|(_, account)| account == user));
         found.map(|(_, account)| account.as_str())
@@ -178,12 +178,12 @@ impl Accounts {
         if open.is_empty() {
             return Vec::new();
         }
-        let working = BTreeSet::from_iter(self.phones.iter().map(|(_, account)| account));
-        let offices = BTreeSet::from_iter(self.phones.iter().map(|(peer, _)| peer.ip()));
+        let registered_accounts = BTreeSet::from_iter(self.phones.iter().map(|(_, account)| account));
+        let phone_addresses = BTreeSet::from_iter(self.phones.iter().map(|(peer, _)| peer.ip()));
         let mut failing = Vec::from_iter(open.into_iter().filter_map(
             |((address, account), attempts)| {
-                let (status, count, cause) = attempts.failure(working.contains(account))?;
-                let unknown_source = attempts.is_unknown_source && !offices.contains(address);
+                let (status, count, cause) = attempts.failure(registered_accounts.contains(account))?;
+                let unknown_source = attempts.is_unknown_source && !phone_addresses.contains(address);
                 (!unknown_source || self.at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| {
                     FailingAccount {
                         account: account.clone(),
@@ -212,6 +212,7 @@ impl Accounts {
 }
 
 impl Attempts {
+    /// The status, count and cause of this account's failure; `None` if it does not fail.
     fn failure(&self, has_worked: bool) -> Option<(Option<u16>, u32, AccountFailure)> {
         // After refusals, silence is mostly caused by a block, and the cause is still the password.
         if self.unanswered >= MAX_WITHOUT_FOLLOW_UP && self.refusals == 0 {

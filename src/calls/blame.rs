@@ -72,8 +72,8 @@ fn silence(call: &Call) -> Option<Verdict> {
             .find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))
     };
     let overlaps = |one: Span, other: Span| one.0 < other.1 && other.0 < one.1;
-    let others = |index, span| {
-        let lasts = move |leg: &Leg| {
+    let other_legs = |index, span| {
+        let is_active_during_span = move |leg: &Leg| {
             overlaps(
                 span,
                 (
@@ -83,7 +83,7 @@ fn silence(call: &Call) -> Option<Verdict> {
             )
         };
         call.answered()
-            .filter(move |(other, leg)| *other != index && lasts(leg))
+            .filter(move |(other, leg)| *other != index && is_active_during_span(leg))
     };
     if let Some((index, leg, span)) = first_fault(State::Misdirected, |leg| &leg.leg_audio.leaving)
     {
@@ -106,9 +106,9 @@ fn silence(call: &Call) -> Option<Verdict> {
                 .fault(&State::Missing)
                 .is_some_and(|stretch| overlaps(stretch.span, span))
         };
-        let is_silent_everywhere = others(index, span).any(|(_, other)| is_silent(other))
+        let is_silent_everywhere = other_legs(index, span).any(|(_, other)| is_silent(other))
             || (leg.leg_audio.leaving.packets + leg.leg_audio.arriving.packets == 0
-                && others(index, span).count() == 0);
+                && other_legs(index, span).count() == 0);
         let (blame, code) = if is_silent_everywhere {
             (Blame::Unknown, Code::NoAudio)
         } else {
@@ -120,7 +120,7 @@ fn silence(call: &Call) -> Option<Verdict> {
         return Some((side(call, leg), finding(call, Code::Unheard, index, span)));
     }
     let (index, _, span) = first_fault(State::Missing, |leg| &leg.leg_audio.leaving)?;
-    let has_source = others(index, span).next().is_some();
+    let has_source = other_legs(index, span).next().is_some();
     let (blame, code) = if has_source {
         (Blame::Server, Code::ServerSilent)
     } else {
@@ -129,6 +129,7 @@ fn silence(call: &Call) -> Option<Verdict> {
     Some((blame, finding(call, code, index, span)))
 }
 
+/// Finds the cause of loss, jitter or delay.
 fn impairment(call: &Call) -> Option<Verdict> {
     let round_trip_ms = call.round_trip_ms();
     let directions = call.answered().flat_map(|(index, leg)| {
@@ -235,7 +236,7 @@ fn finding_with_stats(
 }
 
 fn before_arrival(call: &Call, worst: &Trace<'_>, traces: &[Trace<'_>]) -> Verdict {
-    let has_rival = traces
+    let is_other_peer_bad_too = traces
         .iter()
         .filter(|other| other.origin == Origin::BeforeArrival)
         .any(|other| {
@@ -245,7 +246,7 @@ fn before_arrival(call: &Call, worst: &Trace<'_>, traces: &[Trace<'_>]) -> Verdi
     let (blame, code) =
         if worst.leg.leg_audio.troubled < 2 * worst.leg.leg_audio.troubled_with_others {
             (Blame::Uplink, Code::ManyArriveBad)
-        } else if has_rival {
+        } else if is_other_peer_bad_too {
             (Blame::Unknown, Code::BothArriveBad)
         } else {
             (side(call, worst.leg), Code::ArrivesBad)
@@ -254,19 +255,19 @@ fn before_arrival(call: &Call, worst: &Trace<'_>, traces: &[Trace<'_>]) -> Verdi
 }
 
 fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
-    let is_alone = trace
+    let has_no_source_leg = trace
         .worst
         .source
         .is_none_or(|(index, _)| index == trace.index);
     let (cause, amount) = cause(call).unzip();
     // The audio's source may be a leg that was not joined, as in a conference, or lie outside a
     // capture.
-    let may_have_other_source = (is_alone || call.is_guess()) && call.has_troubled_neighbours;
+    let may_have_other_source = (has_no_source_leg || call.is_guess()) && call.has_troubled_neighbours;
     let is_proven = matches!(
         cause,
         Some(ServerStrain::Throttling | ServerStrain::FullBuffers)
     );
-    if (may_have_other_source && !is_proven) || (is_alone && call.pressure.is_none()) {
+    if (may_have_other_source && !is_proven) || (has_no_source_leg && call.pressure.is_none()) {
         return (
             Blame::Unknown,
             finding_with_stats(call, Code::LeavesBad, trace),
@@ -312,6 +313,7 @@ fn explains(arrived: Degradation, leaving: Degradation) -> bool {
         && leaving.jitter_ms <= 1.5 * arrived.jitter_ms + 0.6 * arrived.missed_percent() + 8.0
 }
 
+/// The first strain on the server that is significant for this call, with its amount.
 fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
     let pressure = call.pressure?;
     let millis = call.active.since(call.began).as_millis() as u64;

@@ -22,13 +22,12 @@ const PASSED_ON_WITHIN: Duration = Duration::from_secs(1);
 const SAME_DIGITS: usize = 6;
 /// How long a call waits for its last messages and counts.
 const LINGER_TIME: Duration = Duration::from_secs(6);
-/// How long a call lasts without a message or audio: before a response, while it rings, and once it
-/// is answered.
-const TIMEOUTS: [Duration; 3] = [
-    Duration::from_secs(33),
-    Duration::from_secs(600),
-    Duration::from_secs(4 * 3_600),
-];
+/// How long a call lasts without a message or audio before it has a response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(33);
+/// The same while the call rings.
+const RINGING_TIMEOUT: Duration = Duration::from_secs(600);
+/// The same once the call is answered.
+const ANSWERED_TIMEOUT: Duration = Duration::from_secs(4 * 3_600);
 /// The timeout of an answered call whose audio bypasses the system, and so cannot keep the call
 /// alive.
 const BYPASSED_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
@@ -149,7 +148,7 @@ impl Call {
             // After a challenge, a user may need time to type the password.
             Some((at, _)) => {
                 (if leg.is_challenged() {
-                    TIMEOUTS[0]
+                    RESPONSE_TIMEOUT
                 } else {
                     LINGER_TIME
                 }) <= now.since(at)
@@ -157,9 +156,9 @@ impl Call {
             None if leg.answered.is_some() && self.is_bypassed => {
                 now.since(self.active) >= BYPASSED_TIMEOUT
             }
-            None if leg.answered.is_some() => TIMEOUTS[2] <= now.since(self.active),
-            None if leg.has_response && !has_caller_gone => TIMEOUTS[1] <= now.since(self.active),
-            None => TIMEOUTS[0] <= now.since(self.active),
+            None if leg.answered.is_some() => ANSWERED_TIMEOUT <= now.since(self.active),
+            None if leg.has_response && !has_caller_gone => RINGING_TIMEOUT <= now.since(self.active),
+            None => RESPONSE_TIMEOUT <= now.since(self.active),
         })
     }
 
@@ -264,8 +263,8 @@ impl Call {
     fn ended_by(&self, first: &Leg) -> Option<CallEnder> {
         let (at, is_by_peer) = first.ended?;
         let is_cause = |leg: &Leg| {
-            leg.ended.is_some_and(|(time, is_peers)| {
-                is_peers && time <= at && at.since(time) < LINGER_TIME
+            leg.ended.is_some_and(|(time, was_ended_by_peer)| {
+                was_ended_by_peer && time <= at && at.since(time) < LINGER_TIME
             })
         };
         Some(match is_by_peer {
@@ -289,7 +288,7 @@ impl Call {
         }));
         let failure = failure::find(self, ended_by.as_ref(), now);
         let state = self.state(first, failure.as_ref(), now.is_none());
-        let values = |value: fn(&AudioStream) -> Option<f64>| {
+        let stream_values = |value: fn(&AudioStream) -> Option<f64>| {
             let streams = || legs.iter().flat_map(|leg| &leg.streams);
             // A few packets before a change of the source say nothing about the call.
             let min_packets = streams()
@@ -337,8 +336,8 @@ impl Call {
             trunk: carrier.map(trunk),
             joined_by_guess: self.is_guess(),
             mos,
-            loss_percent: values(|stream| Some(stream.loss_percent)).reduce(f64::max),
-            jitter_ms: values(|stream| stream.jitter_ms).reduce(f64::max),
+            loss_percent: stream_values(|stream| Some(stream.loss_percent)).reduce(f64::max),
+            jitter_ms: stream_values(|stream| stream.jitter_ms).reduce(f64::max),
             one_way,
             blame,
             finding,

@@ -200,12 +200,12 @@ impl Store {
     pub fn cut(
         &mut self,
         folder: &Folder,
-        lost: HostId,
+        lost_host: HostId,
         retention: CallRetention,
         now: Timestamp,
     ) -> io::Result<()> {
-        let is_due = |gap: &MissingCalls| gap.host == lost && gap.open_since != 0;
-        let Some(gap) = self.gaps(folder).iter().copied().rfind(is_due) else {
+        let has_open_calls = |gap: &MissingCalls| gap.host == lost_host && gap.open_since != 0;
+        let Some(gap) = self.gaps(folder).iter().copied().rfind(has_open_calls) else {
             return Ok(());
         };
         let open = Search::new(self, folder, retention, now)
@@ -225,7 +225,7 @@ impl Store {
             now,
         )?;
         self.change_gaps(folder, |gaps| {
-            for gap in gaps.iter_mut().filter(|gap| is_due(gap)) {
+            for gap in gaps.iter_mut().filter(|gap| has_open_calls(gap)) {
                 gap.open_since = 0;
             }
         })

@@ -29,12 +29,14 @@ pub(crate) struct Header {
 
 impl Header {
     pub(crate) fn read(packet: &[u8]) -> Option<Self> {
-        let (&[flags, kind, high, low], rest) = packet.split_first_chunk()?;
+        let (&[flags, marker_and_type, high, low], rest) = packet.split_first_chunk()?;
         let (stamp, rest) = rest.split_first_chunk()?;
         let (ssrc, payload) = rest.split_first_chunk()?;
-        (flags >> 6 == 2 && kind & 0x60 != 0x40).then_some(Self {
-            has_marker: kind >> 7 == 1,
-            payload_type: kind & 0x7f,
+        // The version must be 2. Types 64 to 95 are left out, since RTCP looks like them (RFC 5761,
+        // 4).
+        (flags >> 6 == 2 && marker_and_type & 0x60 != 0x40).then_some(Self {
+            has_marker: marker_and_type >> 7 == 1,
+            payload_type: marker_and_type & 0x7f,
             sequence: u16::from_be_bytes([high, low]),
             stamp: u32::from_be_bytes(*stamp),
             ssrc: u32::from_be_bytes(*ssrc),
@@ -47,6 +49,7 @@ impl Header {
 pub(crate) struct Counter {
     pub(crate) counts: StreamCounts,
     sequence: u16,
+    /// A bit for each of the last 64 sequence numbers that has arrived.
     seen: u64,
     /// The last timestamp of audio, and its arrival.
     stamp: Option<(u32, u64)>,
@@ -63,6 +66,7 @@ impl Counter {
             || (payload_type == G729 && header.payload_bytes % 10 == 2);
         counts.last = now;
         counts.sequence = Some(self.sequence);
+        // A dynamic type with a payload of this size is probably DTMF, whose timing is not counted.
         if self.stamp.is_some()
             && payload_type >= FIRST_DYNAMIC
             && payload_type != counts.payload_type

@@ -39,7 +39,7 @@ pub(crate) fn of_call(call: &CallRecord) -> String {
         .finding
         .as_ref()
         .and_then(|call_finding| Some(of_audio(call_finding, call.legs.get(call_finding.leg)?)));
-    let plain = match (&call.state, call.mos) {
+    let fallback = match (&call.state, call.mos) {
         (CallState::Cancelled, _) => "The caller hung up before an answer.",
         (CallState::Unknown, _) => "The end of the call was not seen.",
         (CallState::Completed, None) => "Too little audio was counted, so the quality is unknown.",
@@ -47,7 +47,7 @@ pub(crate) fn of_call(call: &CallRecord) -> String {
     };
     let sentences = Vec::from_iter(failure.into_iter().chain(audio));
     if sentences.is_empty() {
-        plain.to_owned()
+        fallback.to_owned()
     } else {
         sentences.join(" ")
     }

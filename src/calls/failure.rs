@@ -41,7 +41,7 @@ pub(crate) fn find(
             status,
         });
     }
-    let is_mute = |leg: &Leg| {
+    let is_unresponsive = |leg: &Leg| {
         !leg.has_response && now.is_none_or(|now| now.since(leg.hop.at) >= RESPONDS_WITHIN)
     };
     let is_refused = |leg: &Leg| leg.is_refused() && (now.is_none() || !leg.is_challenged());
@@ -58,16 +58,16 @@ pub(crate) fn find(
             status,
         }
     };
-    let called = || legs().filter(|(_, leg)| !leg.is_inbound);
+    let outbound_legs = || legs().filter(|(_, leg)| !leg.is_inbound);
     // A refusal does not matter while another leg is ringing or answered, or if the system has its
     // own reason.
-    let is_cause = called().all(|(_, leg)| is_mute(leg) || is_refused(leg))
+    let refusal_is_cause = outbound_legs().all(|(_, leg)| is_unresponsive(leg) || is_refused(leg))
         && (!is_refused(first) || ender != Some(&CallEnder::Server));
-    let refused = called()
-        .rfind(|(_, leg)| is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400)));
-    let of_caller = (is_refused(first) || is_mute(first)).then_some((0, first));
+    let refused = outbound_legs()
+        .rfind(|(_, leg)| refusal_is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400)));
+    let of_caller = (is_refused(first) || is_unresponsive(first)).then_some((0, first));
     refused
-        .or_else(|| called().rfind(|(_, leg)| is_mute(leg)))
+        .or_else(|| outbound_legs().rfind(|(_, leg)| is_unresponsive(leg)))
         .or(of_caller)
         .map(failure)
 }

@@ -144,6 +144,8 @@ pub(crate) fn is_last(keys: &str) -> bool {
     keys.contains("\tqs")
 }
 
+/// Parses a key for statistics: `q`, the side, the flags for failed and bad, three digits of the
+/// MOS, and the address.
 pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
     let (&[b'q', side, failed, bad], _) = key.as_bytes().split_first_chunk()? else {
         return None;

@@ -132,11 +132,11 @@ impl Ledger {
     /// Adds a message to its leg. Returns the leg's account, if it has one.
     fn follow(&mut self, signal: &Signal) -> Option<String> {
         let is_invite = signal.method == "INVITE";
-        let opens = is_invite && signal.status.is_none() && !signal.has_to_tag;
+        let opens_leg = is_invite && signal.status.is_none() && !signal.has_to_tag;
         let number = match self.by_call_id.get(&signal.call_id) {
             Some(number) => *number,
             // In a flood of unknown sources, a sensor may have lost the INVITE of a first call.
-            None if opens
+            None if opens_leg
                 || (is_invite && signal.hop.is_sent && matches!(signal.status, Some(180..190))) =>
             {
                 self.open(signal)
@@ -146,8 +146,8 @@ impl Ledger {
         let call = self.calls.get_mut(&number)?;
         let peer = signal.hop.peer;
         let belongs_to =
-            |leg: &Leg| leg.may_have(signal) && (!opens || leg.is_inbound || leg.hop.peer == peer);
-        if (opens || call.legs.is_empty())
+            |leg: &Leg| leg.may_have(signal) && (!opens_leg || leg.is_inbound || leg.hop.peer == peer);
+        if (opens_leg || call.legs.is_empty())
             && !call.legs.iter().any(belongs_to)
             && call.legs.len() < MAX_LEGS
         {
@@ -173,32 +173,32 @@ impl Ledger {
 
     /// Finds the call for a new Call-ID: the call that this leg passes on, the call that already
     /// passes this leg on, or else a new one.
-    fn open(&mut self, first: &Signal) -> u64 {
+    fn open(&mut self, first_message: &Signal) -> u64 {
         let account = self
             .accounts
-            .of(first.hop.peer, &first.to)
-            .unwrap_or(&first.to);
+            .of(first_message.hop.peer, &first_message.to)
+            .unwrap_or(&first_message.to);
         let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
-        let known = if first.is_peers_request() {
-            let later = candidates.take_while(|(_, call)| first.hop.at < call.active);
+        let existing_call = if first_message.is_peers_request() {
+            let later = candidates.take_while(|(_, call)| first_message.hop.at < call.active);
             later
-                .filter(|(_, call)| call.has_overtaken(first))
+                .filter(|(_, call)| call.has_overtaken(first_message))
                 .map(|(number, _)| *number)
                 .min()
         } else {
             let likely = candidates.filter_map(|(number, call)| {
-                Some((call.likeness(first, account)?, Reverse(*number)))
+                Some((call.likeness(first_message, account)?, Reverse(*number)))
             });
             likely.max().map(|(_, number)| number.0)
         };
-        let number = known.unwrap_or_else(|| {
+        let number = existing_call.unwrap_or_else(|| {
             self.last_number += 1;
-            let mut call = Call::new(first);
+            let mut call = Call::new(first_message);
             call.is_system_assumed = self.is_assumed;
             self.calls.insert(self.last_number, call);
             self.last_number
         });
-        self.by_call_id.insert(first.call_id.clone(), number);
+        self.by_call_id.insert(first_message.call_id.clone(), number);
         number
     }
 

@@ -280,12 +280,12 @@ impl Leg {
     /// Whether it is certain that the peer is a phone, or a carrier. Without an account, only a
     /// whole telephone number distinguishes a carrier from an unknown phone.
     pub(crate) fn is_side_known(&self) -> bool {
-        let is_full =
+        let is_full_number =
             |number: &str| number.bytes().filter(u8::is_ascii_digit).count() >= FULL_NUMBER_DIGITS;
         let [from, to, _] = &self.numbers;
         let is_withheld =
             self.is_inbound && !from.contains(|character: char| character.is_ascii_digit());
-        self.is_phone || is_full(&self.account) || (is_withheld && is_full(to))
+        self.is_phone || is_full_number(&self.account) || (is_withheld && is_full_number(to))
     }
 
     /// Whether the leg's last response only asks for a password.

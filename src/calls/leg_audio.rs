@@ -78,8 +78,8 @@ impl LegAudio {
         } else {
             (&mut self.leaving, id.destination)
         };
-        let mark = id.ssrc ^ u32::from(peer.port());
-        stream.total = stream.total.plus(timeline.count(mark, peer, delta));
+        let stream_mark = id.ssrc ^ u32::from(peer.port());
+        stream.total = stream.total.plus(timeline.count(stream_mark, peer, delta));
         timeline.grade = Grade::of(&stream.codec);
         timeline.is_in_silence = now.is_in_silence;
         self.sent = if is_inbound {
@@ -97,12 +97,12 @@ impl LegAudio {
         self.leaving.report(report);
         let packets = if is_encrypted { None } else { report.packets };
         let claimed = packets.map(|packets| (packets, self.arriving.packets));
-        let is_lost = std::mem::replace(&mut self.claimed, claimed)
+        let are_packets_lost = std::mem::replace(&mut self.claimed, claimed)
             .zip(claimed)
             .is_some_and(|(last, now)| {
                 now.1 - last.1 + MIN_PACKETS <= u64::from(now.0.saturating_sub(last.0))
             });
-        if self.arriving.packets != 0 && !is_lost && !self.arriving.is_flowing() {
+        if self.arriving.packets != 0 && !are_packets_lost && !self.arriving.is_flowing() {
             self.arriving.excuse_silence();
         }
     }

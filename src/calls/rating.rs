@@ -124,10 +124,10 @@ impl Grade {
 
     /// How much a degradation lowers the rating.
     pub(crate) fn cost(self, degradation: Degradation) -> f64 {
-        let Self(codec, robustness) = self;
+        let Self(codec_impairment, robustness) = self;
         let percent = degradation.percent();
         let burst_ratio = (degradation.burst * (1.0 - percent / 100.0)).clamp(1.0, 8.0);
-        (95.0 - codec) * percent / (percent / burst_ratio + robustness)
+        (95.0 - codec_impairment) * percent / (percent / burst_ratio + robustness)
     }
 
     pub(crate) fn mos(self, degradation: Degradation, round_trip_ms: f64) -> f64 {

@@ -55,7 +55,7 @@ impl Search {
     /// The records since this time that are missing although they should still be kept.
     pub fn losses(&self, since: u64) -> Losses {
         let losses = &self.files.losses;
-        let within = |at, kind: Kind| {
+        let if_relevant = |at, kind: Kind| {
             if at < self.horizon(kind).max(since) {
                 0
             } else {
@@ -63,15 +63,15 @@ impl Search {
             }
         };
         Losses {
-            calls_until: within(losses.calls_until, Kind::Summaries),
-            messages_until: within(losses.messages_until, Kind::OfCalls),
-            registrations_until: within(losses.registrations_until, Kind::OfAccounts),
-            skipped_at: within(losses.skipped_at, Kind::Summaries),
+            calls_until: if_relevant(losses.calls_until, Kind::Summaries),
+            messages_until: if_relevant(losses.messages_until, Kind::OfCalls),
+            registrations_until: if_relevant(losses.registrations_until, Kind::OfAccounts),
+            skipped_at: if_relevant(losses.skipped_at, Kind::Summaries),
             skipped: losses.skipped,
             gaps: losses
                 .gaps
                 .iter()
-                .filter(|gap| within(gap.until, Kind::Summaries) != 0)
+                .filter(|gap| if_relevant(gap.until, Kind::Summaries) != 0)
                 .copied()
                 .collect(),
         }

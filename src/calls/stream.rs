@@ -89,8 +89,8 @@ impl Stream {
         let timing = |counts: &StreamCounts| counts.timings.get(rate_index?).copied();
         let [earlier, later] = [before, now].map(|counts| timing(counts).unwrap_or_default());
         // The clock rate may have changed with the codec.
-        let is_timed = before.packets == 0 || before.payload_type == now.payload_type;
-        let later = if is_timed { later } else { earlier };
+        let has_same_codec = before.packets == 0 || before.payload_type == now.payload_type;
+        let later = if has_same_codec { later } else { earlier };
         let last = if id == self.id {
             self.last.replace((now.last, now.sequence, reading))
         } else {

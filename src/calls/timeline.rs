@@ -340,10 +340,10 @@ impl Timeline {
     fn mark(&mut self, marked: Span, state: State) {
         let (from, until) = marked;
         let mut begins = until;
-        let is_open = |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet);
+        let may_overwrite = |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet);
         while let Some(last) = self
             .stretches
-            .pop_if(|last| from < last.span.1 && is_open(last))
+            .pop_if(|last| from < last.span.1 && may_overwrite(last))
         {
             begins = last.span.0.max(from);
             if last.span.0 < from {

@@ -244,7 +244,7 @@ impl TollFraudDetector {
         now: Timestamp,
     ) {
         let mut readings = 0;
-        let mut with_leg = BTreeSet::new();
+        let mut calls_with_leg = BTreeSet::new();
         for legs in ledger.legs_of_calls() {
             let Some((first, others)) = legs.split_first_mut() else {
                 continue;
@@ -276,11 +276,11 @@ impl TollFraudDetector {
                         call.charge.caller = origin.checksum();
                     }
                     call.follow(leg, orders);
-                    with_leg.insert(number);
+                    calls_with_leg.insert(number);
                 }
             }
         }
-        self.close_ended(&with_leg, now);
+        self.close_ended(&calls_with_leg, now);
     }
 
     const fn is_unread(&self, leg: &Leg) -> bool {
@@ -394,7 +394,7 @@ impl TollFraudDetector {
     }
 
     /// Closes the calls whose leg is gone. An unanswered call has cost nothing, and is forgotten.
-    fn close_ended(&mut self, with_leg: &BTreeSet<u64>, now: Timestamp) {
+    fn close_ended(&mut self, calls_with_leg: &BTreeSet<u64>, now: Timestamp) {
         for number in Vec::from_iter(self.open.iter().copied()) {
             let Some(TollCall { charge, ending, .. }) = self.calls.get_mut(&number) else {
                 continue;
@@ -404,7 +404,7 @@ impl TollFraudDetector {
                 && charge
                     .answered
                     .is_some_and(|at| now.since(at) < LONGEST_CALL);
-            if !with_leg.contains(&number) && !may_go_on {
+            if !calls_with_leg.contains(&number) && !may_go_on {
                 charge.ended = Some(now);
             }
             if charge.ended.is_some() {

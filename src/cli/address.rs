@@ -86,17 +86,17 @@ pub fn list(arguments: &List) -> Result<(), Failure> {
 /// A block's table row, with its reason: the rule and user agent, or the user who added the block
 /// and the note.
 fn row(block: &protection::Block) -> [String; 6] {
-    let text = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
-    let reason = match text(&block.by) {
+    let non_empty = |non_empty: &Option<String>| non_empty.clone().filter(|non_empty| !non_empty.is_empty());
+    let reason = match non_empty(&block.by) {
         Some(by) => {
             format!(
                 "by {by}{}",
-                text(&block.note)
+                non_empty(&block.note)
                     .map(|note| format!(": {note}"))
                     .unwrap_or_default()
             )
         }
-        None => [text(&block.rule), text(&block.user_agent)]
+        None => [non_empty(&block.rule), non_empty(&block.user_agent)]
             .into_iter()
             .flatten()
             .collect::<Vec<_>>()

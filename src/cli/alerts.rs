@@ -121,13 +121,13 @@ fn paragraph(alert: &ClusterAlert) -> String {
         .is_none()
         .then(|| format!("\n  {}", plain(&alert.remedy)));
     let rows = String::from_iter(alert.affected.iter().filter_map(row));
-    let trouble = plain(if rows.is_empty() {
+    let description = plain(if rows.is_empty() {
         &alert.text
     } else {
         &alert.headline
     });
     format!(
-        "{head}{}\n  {trouble}{}{rows}",
+        "{head}{}\n  {description}{}{rows}",
         String::from_iter(times),
         remedy.unwrap_or_default()
     )
@@ -173,21 +173,21 @@ pub(crate) fn lines(alerts: &[ClusterAlert]) -> Vec<String> {
             silenced.unwrap_or_default()
         );
         let name = alert.subject.name.as_str();
-        let Some(trouble) = line
+        let Some(description) = line
             .strip_prefix(name)
             .filter(|rest| rest.starts_with(": "))
         else {
             groups.push((Vec::new(), line));
             continue;
         };
-        match groups.iter_mut().find(|(_, known)| known == trouble) {
+        match groups.iter_mut().find(|(_, known)| known == description) {
             Some((names, _)) => names.push(name),
-            None => groups.push((vec![name], trouble.to_owned())),
+            None => groups.push((vec![name], description.to_owned())),
         }
     }
     groups
         .into_iter()
-        .map(|(names, trouble)| names.join(", ") + &trouble)
+        .map(|(names, description)| names.join(", ") + &description)
         .collect()
 }
 

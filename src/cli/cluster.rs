@@ -327,24 +327,24 @@ pub(crate) fn role(host: &cluster::Host) -> String {
 
 /// A host's table row. The last report of a silent host may be outdated, and is left out.
 fn row(host: &cluster::Host) -> [String; 9] {
-    let known = Some(host).filter(|host| host.unknown_since.is_none());
+    let current = Some(host).filter(|host| host.unknown_since.is_none());
     [
         host.id.clone(),
         host.name.clone(),
-        or_dash(known.map(role)),
+        or_dash(current.map(role)),
         host.status.to_string(),
-        or_dash(known.and_then(|host| host.applied)),
-        or_dash(known.and_then(|host| host.enforced)),
+        or_dash(current.and_then(|host| host.applied)),
+        or_dash(current.and_then(|host| host.enforced)),
         or_dash(
-            known
+            current
                 .and_then(|host| host.clock_offset_ms)
                 .map(|skew| format!("{skew:+} ms")),
         ),
-        known
+        current
             .map_or("unknown", |host| host.firewall.mode.as_str())
             .to_owned(),
         or_dash(
-            known
+            current
                 .and_then(|host| host.sensor.as_ref())
                 .map(|sensor| &sensor.source),
         ),

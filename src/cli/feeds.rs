@@ -120,10 +120,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 /// The API path of a feed. A feed's name has no characters that need escaping.
 fn path(name: &str) -> String {
-    let plain = name
+    let safe_characters = name
         .chars()
         .filter(|character| character.is_ascii_alphanumeric() || *character == '-');
-    format!("/feeds/{}", plain.collect::<String>())
+    format!("/feeds/{}", safe_characters.collect::<String>())
 }
 
 fn list(List { format, host }: &List) -> Result<(), Failure> {

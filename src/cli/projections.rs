@@ -87,11 +87,11 @@ fn rebuild(arguments: &ProjectionArguments) -> Result<(), Failure> {
 
 /// Fails unless every old projection was equal to its rebuilt one.
 fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
-    let ended = items
+    let last_rebuilds = items
         .iter()
         .filter_map(|item| Some((item, item.last_rebuild.as_ref()?)));
     let labels_with_outcome = |outcome: RebuildOutcome| {
-        let labels_with_outcome = ended.clone().filter(|(_, last)| last.outcome == outcome);
+        let labels_with_outcome = last_rebuilds.clone().filter(|(_, last)| last.outcome == outcome);
         labels_with_outcome
             .map(|(item, _)| label(item))
             .collect::<Vec<_>>()
@@ -99,7 +99,7 @@ fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
     let failed = labels_with_outcome(RebuildOutcome::Failed);
     let differed = labels_with_outcome(RebuildOutcome::Differed);
     if !failed.is_empty() {
-        let detail = ended
+        let detail = last_rebuilds
             .map(|(_, last)| last.detail.as_str())
             .max()
             .unwrap_or_default();

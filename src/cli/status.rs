@@ -157,7 +157,7 @@ impl StatusResponses {
     /// Whether a host has the blocks installed, but a sensor or a test has seen blocked packets
     /// pass.
     fn is_bypassed(&self, host: &ClusterHost) -> bool {
-        let is_proof = |alert: &ClusterAlert| {
+        let shows_bypass = |alert: &ClusterAlert| {
             alert.kind == "unprotected"
                 && alert
                     .host
@@ -166,7 +166,7 @@ impl StatusResponses {
         };
         is_heard(host)
             && host.firewall.mode == FirewallMode::Enforcing
-            && self.alerts.iter().any(is_proof)
+            && self.alerts.iter().any(shows_bypass)
     }
 
     fn json(&self) -> Result<Status<'_>, Failure> {

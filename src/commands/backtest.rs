@@ -208,6 +208,7 @@ fn run_backtest(
     })
 }
 
+/// Applies an entry's changes to `settings`, and returns whether it had any.
 fn fold_settings(settings: &mut Settings, envelope: &Envelope) -> bool {
     let before = settings.version;
     for recorded in &envelope.events {

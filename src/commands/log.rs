@@ -149,6 +149,7 @@ impl Until {
         }
     }
 
+    /// Whether this position lies before the entry, so that reading must stop.
     pub(super) fn is_before(self, entry: &LogEntry, envelope: Option<&Envelope>) -> bool {
         match self {
             Self::Index(index) => index < entry.index,

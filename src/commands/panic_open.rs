@@ -53,12 +53,12 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     let data = DataDirectory::open(&config.data);
     // Keep the records of earlier runs of this command, which have yet to reach the log. If they
     // cannot be read, this run works without them.
-    let before = data.text(panic_open::FILE).unwrap_or_default();
-    let before = Some(before)
+    let earlier_switch = data.text(panic_open::FILE).unwrap_or_default();
+    let earlier_switch = Some(earlier_switch)
         .filter(|text| !text.is_empty())
         .map(|text| Switch::read(&text));
     let now = system::now();
-    let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
+    let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(earlier_switch);
     data.replace(panic_open::FILE, &switched.write())
         .context("write the order for the host")?;
     // With the firewall disabled, a table in the kernel is another host's.

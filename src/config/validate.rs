@@ -162,6 +162,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
     })
 }
 
+/// The file that is being validated. Each method named after a section or key validates that one.
 struct Context<'a> {
     path: &'a Path,
     text: &'a str,

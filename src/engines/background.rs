@@ -60,7 +60,8 @@ pub(crate) fn run<T: Send>(
 /// Gives a thread of any process the nice value of work in the background.
 pub(crate) fn lower_thread(id: Pid) {
     let service_nice = getpriority_process(Some(rustix::process::getpid())).unwrap_or(0);
-    let _ended = setpriority_process(Some(id), service_nice + NICE_INCREMENT);
+    // Fails if the thread has ended.
+    let _ = setpriority_process(Some(id), service_nice + NICE_INCREMENT);
 }
 
 /// The command prefix that makes a background thread's program join the cgroup.

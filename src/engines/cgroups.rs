@@ -48,8 +48,8 @@ impl Cgroup {
     pub(crate) fn provide(name: &str) -> Self {
         if is_unified() {
             for (_, controller) in CONTROLLERS {
-                let _not_in_this_kernel =
-                    fs::write(Path::new(MOUNT).join("cgroup.subtree_control"), controller);
+                // Fails if this kernel lacks the controller.
+                let _ = fs::write(Path::new(MOUNT).join("cgroup.subtree_control"), controller);
             }
         }
         let Self(mut folders) = Self::named(name);
@@ -81,7 +81,8 @@ impl Cgroup {
     /// Removes the cgroup, unless it has a process.
     pub(crate) fn remove(&self) {
         for folder in self.0.iter() {
-            let _best_effort = fs::remove_dir(folder);
+            // Fails if the cgroup still has a process, or is gone already.
+            let _ = fs::remove_dir(folder);
         }
     }
 }
@@ -96,6 +97,7 @@ pub(crate) fn precede_servers(name: &str) {
     }
 }
 
+/// Whether the host uses cgroup v2, the unified hierarchy.
 fn is_unified() -> bool {
     Path::new(MOUNT).join("cgroup.procs").exists()
 }

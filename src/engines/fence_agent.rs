@@ -72,8 +72,8 @@ pub(crate) struct Answer {
     pub(crate) program: ProgramFile,
 }
 
-/// Identifies a program file, to distinguish the running program from one that an upgrade has
-/// installed.
+/// Identifies a program file by its inode and modification time, to distinguish the running program
+/// from one that an upgrade has installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ProgramFile(u64, i64);
 
@@ -125,7 +125,8 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let probes = Probes::new()?;
     let program = ProgramFile::own()?;
     let _lock = folder::take_lock(&directory.join(LOCK), Duration::ZERO)?;
-    let _best_effort = (
+    // Best effort: avoid the OOM killer, get priority over the guests, and stay in memory.
+    let _ = (
         fs::write("/proc/self/oom_score_adj", "-1000"),
         rustix::process::setpriority_process(None, NICENESS),
         mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT),
@@ -145,7 +146,8 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let waker = maintenance.thread().clone();
     let serve_instructions = move || {
         for stream in listener.incoming().flatten() {
-            let _asked_again = answer(&stream, &shared, program)
+            // After a failure the engine service sends its instruction again.
+            let _ = answer(&stream, &shared, program)
                 .map(|has_changes| has_changes.then(|| waker.unpark()));
         }
     };
@@ -159,7 +161,8 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
         let timeout =
             Timespec::try_from(next_step_at.saturating_sub(since_boot())).unwrap_or_default();
         events.clear();
-        let _interrupted = epoll::wait(&poller, spare_capacity(&mut events), Some(&timeout));
+        // An interrupted wait only makes the next step come earlier.
+        let _ = epoll::wait(&poller, spare_capacity(&mut events), Some(&timeout));
     }
     Ok(())
 }

@@ -238,7 +238,7 @@ pub(crate) fn launch(
     agent::forget(server_dir);
     hardware::record(server_dir, definition, &build)?;
     crate::console::mark_start(&server_dir.folder);
-    let bridges = || {
+    let bridges_and_taps = || {
         definition
             .nics()
             .filter_map(|nic| Some((nic.number, nic.bridge.as_deref()?)))
@@ -246,14 +246,14 @@ pub(crate) fn launch(
     };
     // Attach the taps before QEMU starts, so that a killed service leaves no machine
     // unattached.
-    let ports_result = bridges()
+    let ports_result = bridges_and_taps()
         .try_for_each(|((number, bridge), tap)| make_port(server_dir, number, &tap, bridge));
     ports_result
         .and_then(|()| run(&mut command, server_dir, volume, arriving.is_some()))
         .inspect_err(|_| Qemu.clean_up(server_dir))?;
     // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
     // After a failure the server is shown as impaired.
-    let _ = bridges().try_for_each(|((_, bridge), tap)| {
+    let _ = bridges_and_taps().try_for_each(|((_, bridge), tap)| {
         with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
     });
     Qemu.find(server_dir)

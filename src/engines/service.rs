@@ -489,6 +489,7 @@ fn engine(kind: EngineKind) -> &'static dyn ServerEngine {
     }
 }
 
+/// The running container or virtual machine of a server; `None` if the server does not run.
 fn guest(server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
     ENGINES
         .iter()

@@ -110,14 +110,14 @@ mod tests {
     #[test]
     fn each_sign_of_life_needs_a_turn_except_in_a_start_and_a_stop() {
         let watchdog_feeder = WatchdogFeeder::default();
-        let signs = || [(); 2].map(|()| take_progress(&watchdog_feeder.0));
-        assert_eq!(signs(), [true, true]);
+        let next_two_pings = || [(); 2].map(|()| take_progress(&watchdog_feeder.0));
+        assert_eq!(next_two_pings(), [true, true]);
         for _ in 0..2 {
             watchdog_feeder.beat();
-            assert_eq!(signs(), [true, false]);
+            assert_eq!(next_two_pings(), [true, false]);
         }
         watchdog_feeder.disarm();
-        assert_eq!(signs(), [true, true]);
+        assert_eq!(next_two_pings(), [true, true]);
     }
 
     #[test]

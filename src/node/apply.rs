@@ -63,10 +63,10 @@ impl Node {
         }
     }
 
-    fn apply(&mut self, upto: LogIndex, pieces: usize, outputs: &mut Vec<Output>) {
+    fn apply(&mut self, upto: LogIndex, max_chunks: usize, outputs: &mut Vec<Output>) {
         let from = self.applied;
         let mut changes = FirewallChange::default();
-        for _ in 0..pieces {
+        for _ in 0..max_chunks {
             if upto <= self.applied || self.is_halted {
                 break;
             }

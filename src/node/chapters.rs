@@ -428,11 +428,11 @@ impl Node {
     fn compare_seals(&mut self) -> Result<(), HaltReason> {
         while let Some(here) = self.tracker.seals.get(self.tracker.compared) {
             let chapter = here.chapter;
-            let (Some(log), here) = (self.seal_in_log(chapter), here.hash()) else {
+            let (Some(hash_in_log), here) = (self.seal_in_log(chapter), here.hash()) else {
                 return Ok(());
             };
-            if log != here {
-                return Err(HaltReason::Diverged { chapter, here, log });
+            if hash_in_log != here {
+                return Err(HaltReason::Diverged { chapter, here, log: hash_in_log });
             }
             self.tracker.compared += 1;
         }

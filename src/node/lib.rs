@@ -323,18 +323,18 @@ impl Node {
     ) {
         // A command that the leader did not accept is sent again with the next command or tick, not
         // at once. Otherwise a busy leader would be asked without end.
-        let mut is_due = false;
+        let mut should_dispatch = false;
         for input in inputs {
             if self.is_halted {
                 return;
             }
-            is_due |= matches!(
+            should_dispatch |= matches!(
                 input,
                 Input::Submit { .. } | Input::Observe(_) | Input::Spooled(_) | Input::Tick
             );
             self.handle(input, now, outputs);
         }
-        if is_due {
+        if should_dispatch {
             self.dispatch(now, outputs);
         }
         if self.unfolded.is_some() {

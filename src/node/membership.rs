@@ -245,12 +245,12 @@ impl Node {
     /// sign certificates and may be far away, so it leads only while no other host can. A host
     /// whose disk is nearly full is skipped, since it would hand the leadership back.
     fn successor_of_witness(&self, successors: &[HostId]) -> Option<HostId> {
-        let is_fit = |host: &HostId| {
+        let is_eligible = |host: &HostId| {
             self.model.host_state(*host) != Some(HostState::Removed)
                 && self.peers.disk_of(*host) != Some(DiskState::Low)
         };
         if self.model.is_witness(self.identity.host) {
-            successors.iter().copied().find(is_fit)
+            successors.iter().copied().find(is_eligible)
         } else {
             None
         }

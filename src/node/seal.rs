@@ -41,11 +41,11 @@ pub fn seal<D: Disk>(
     pause: &mut dyn FnMut(),
 ) -> Result<Seal, ChapterError> {
     let previous = order.previous.as_ref().map_or(Hash::default(), Seal::hash);
-    let is_ordered = |seal: &Seal| {
+    let matches_order = |seal: &Seal| {
         (seal.cluster, seal.previous) == (cluster, previous)
             && (seal.first.index, seal.last.index) == (order.first, order.last)
     };
-    if let Some(seal) = chapter::seal(disk, data, order.chapter)?.filter(is_ordered) {
+    if let Some(seal) = chapter::seal(disk, data, order.chapter)?.filter(matches_order) {
         if order.first <= history.wal().base().index
             || !chapter::is_awaited(disk, data, order.chapter)?
         {

@@ -145,12 +145,12 @@ impl Node {
             CommandPriority::Observation => MAX_IN_FLIGHT - RESERVED_FOR_USERS,
             CommandPriority::Ordinary | CommandPriority::Necessary => MAX_IN_FLIGHT,
         };
-        let is_early = speculation.has_gap_before(command) || awaits_level;
-        if limit <= self.waiting.len() || is_early {
+        let must_wait = speculation.has_gap_before(command) || awaits_level;
+        if limit <= self.waiting.len() || must_wait {
             return self.answer(requester, Outcome::Busy, outputs);
         }
         // This is the last entry that the decision is based on.
-        let rests_on = speculation.model.applied();
+        let based_on = speculation.model.applied();
         let decision = match decide::decide_at(
             &speculation.model,
             command,
@@ -159,8 +159,8 @@ impl Node {
                 clock,
             },
         ) {
-            // Only new events go through `gate`: a command that is already in the log needs no disk
-            // space.
+            // Only new events go through `check_as_leader`: a command that is already in the log
+            // needs no disk space.
             Ok(Decision::Events(events)) if !events.is_empty() => {
                 self.check_as_leader(command, events, now)
             }
@@ -171,14 +171,14 @@ impl Node {
                 if let CommandBody::TransferLeadership { to } = command.body {
                     return self.hand_over(to, requester, now, outputs);
                 }
-                self.answer_once_committed(rests_on, requester, outputs);
+                self.answer_once_committed(based_on, requester, outputs);
             }
             Ok(Decision::Events(events)) => self.append(command, events, requester, now, outputs),
             Ok(Decision::AlreadyApplied { index }) => {
                 self.answer_once_committed(index, requester, outputs)
             }
             Err(Outcome::Busy) => self.answer(requester, Outcome::Busy, outputs),
-            Err(refused) => self.ask_to_refuse(requester, refused, rests_on, now, outputs),
+            Err(refused) => self.ask_to_refuse(requester, refused, based_on, now, outputs),
         }
     }
 

@@ -279,8 +279,8 @@ fn is_local(text: &str, numbers: &[NumberAt]) -> bool {
 fn written(text: &str, placed: &NumberAt) -> Option<Written> {
     let (at, number) = placed;
     let prefix = text.get(..*at)?.to_owned();
-    let is_sound = TrunkPrefixes::are_valid(std::slice::from_ref(&prefix));
-    is_sound.then_some(Written {
+    let is_valid_prefix = TrunkPrefixes::are_valid(std::slice::from_ref(&prefix));
+    is_valid_prefix.then_some(Written {
         prefix,
         is_e164: number.spelling == Spelling::E164,
     })

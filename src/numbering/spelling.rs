@@ -93,22 +93,22 @@ impl Plan {
         let Some(home) = self.home else {
             return numbers;
         };
-        let at_home = |national: &str, spelling| Number::new(home.code(), national, spelling);
+        let home_number = |national: &str, spelling| Number::new(home.code(), national, spelling);
         let national = without_national_prefix(home, text);
         numbers.extend(
             national
                 .iter()
-                .filter_map(|digits| at_home(digits, Spelling::National)),
+                .filter_map(|digits| home_number(digits, Spelling::National)),
         );
-        let is_own_code = text.starts_with(&home.code().to_string());
-        let may_be_e164 = is_own_code || text.len() >= E164_DIGITS;
+        let has_home_calling_code = text.starts_with(&home.code().to_string());
+        let may_be_e164 = has_home_calling_code || text.len() >= E164_DIGITS;
         let e164 = if may_be_e164 {
             Number::with_code(text, Spelling::E164)
         } else {
             None
         };
         let bare = if self.takes_bare_numbers() {
-            at_home(text, Spelling::Bare)
+            home_number(text, Spelling::Bare)
         } else {
             None
         };
@@ -128,10 +128,10 @@ impl Plan {
     }
 
     fn behind_exits(&self, digits: &str) -> impl Iterator<Item = Number> {
-        let is_own = |exit: &str| self.home.is_some_and(|home| home.exits().matches(exit));
+        let is_home_exit_code = |exit: &str| self.home.is_some_and(|home| home.exits().matches(exit));
         (1..=MAX_EXIT).rev().filter_map(move |length| {
             let (exit, rest) = digits.split_at_checked(length)?;
-            let is_exit = exit == COMMON_EXIT || is_own(exit);
+            let is_exit = exit == COMMON_EXIT || is_home_exit_code(exit);
             (is_exit || exit == AMERICAN_EXIT).then_some(())?;
             Number::with_code(rest, Spelling::International(length))
                 .filter(|number| is_exit || number.is_assigned())

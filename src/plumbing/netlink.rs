@@ -62,8 +62,8 @@ pub fn query<T>(
     request.end_message(start);
     for _ in 0..MAX_DUMP_ATTEMPTS {
         let mut items = Vec::new();
-        let mut take = |payload: &[u8]| items.extend(read(payload));
-        if query_once(protocol, request.bytes(), flags == NLM_F_DUMP, &mut take)? == Answer::Whole {
+        let mut collect_payload = |payload: &[u8]| items.extend(read(payload));
+        if query_once(protocol, request.bytes(), flags == NLM_F_DUMP, &mut collect_payload)? == Answer::Whole {
             return Ok(items);
         }
     }
@@ -83,7 +83,7 @@ fn query_once(
     protocol: Option<Protocol>,
     request: &[u8],
     is_list: bool,
-    take: &mut dyn FnMut(&[u8]),
+    on_payload: &mut dyn FnMut(&[u8]),
 ) -> io::Result<Answer> {
     let socket = net::socket_with(
         AddressFamily::NETLINK,
@@ -103,7 +103,7 @@ fn query_once(
                 _ if message.interrupted => return Ok(Answer::Interrupted),
                 Body::Acknowledged | Body::Done => return Ok(Answer::Whole),
                 Body::Refused(number) => return Err(io::Error::from_raw_os_error(number)),
-                Body::Payload(payload) => take(payload),
+                Body::Payload(payload) => on_payload(payload),
             }
         }
         if !is_list {

@@ -46,9 +46,11 @@ pub(super) struct Packet<'a> {
 impl<'a> Packet<'a> {
     /// Parses a packet; `None` for anything but RTP with G.711.
     pub(super) fn read(datagram: &'a [u8]) -> Option<Self> {
-        let ([flags, kind, _, _, a, b, c, d, ..], rest) =
+        let ([flags, payload_type, _, _, a, b, c, d, ..], rest) =
             datagram.split_first_chunk::<HEADER_BYTES>()?;
-        if flags >> 6 != 2 || ![PCMU, PCMA].contains(&(kind & 0x7f)) {
+        // `flags` has the version in its top two bits, the extension bit 0x10, and the number of
+        // contributing sources in its low four.
+        if flags >> 6 != 2 || ![PCMU, PCMA].contains(&(payload_type & 0x7f)) {
             return None;
         }
         let contributors = usize::from(flags & 0x0f);

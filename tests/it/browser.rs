@@ -214,14 +214,14 @@ fn forward_console(lab: &Lab, console_host: DemoNamespace, client_host: DemoName
             let Ok(console) = TcpStream::connect("127.0.0.1:8443") else {
                 return;
             };
-            for (mut from, mut client_host) in [
+            for (mut from, mut to) in [
                 (client.try_clone().unwrap(), console.try_clone().unwrap()),
                 (console, client),
             ] {
                 std::thread::spawn(move || {
-                    io::copy(&mut from, &mut client_host)
+                    io::copy(&mut from, &mut to)
                         .map(drop)
-                        .and(client_host.shutdown(Shutdown::Write))
+                        .and(to.shutdown(Shutdown::Write))
                 });
             }
         }

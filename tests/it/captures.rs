@@ -289,11 +289,11 @@ fn disagreement(
         let blocked = of_source.find(|attack| attack["sanction"] != "observe");
         return blocked.map(|attack| format!("{file} {source} is honest: {attack}"));
     }
-    let is_known = ["friendly-scanner", "sipsak", "Elite"]
+    let is_known_tool = ["friendly-scanner", "sipsak", "Elite"]
         .iter()
         .any(|name| agent.starts_with(name));
     let must_detect = notes.starts_with("must_detect=yes")
-        && (["REGISTER", "OPTIONS"].contains(kind) || is_known);
+        && (["REGISTER", "OPTIONS"].contains(kind) || is_known_tool);
     let is_seen =
         of_source.any(|attack| attack["attack"] == *kind && attack["sanction"] != "observe");
     (must_detect && !is_seen).then(|| format!("{file} {source}: {kind} is missed"))

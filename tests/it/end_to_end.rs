@@ -245,17 +245,17 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
     assert_eq!(stats.registered, 100, "{stats:?}");
     // Registered phones are exempt from country blocks, also after the host has dropped nothing for
     // a while.
-    let is_at_home = || {
+    let is_office_exempt = || {
         let rules = cluster.rules(DemoNamespace::Host1);
         rules
             .split("set ")
             .any(|set| set.starts_with("home4") && set.contains(&office.to_string()))
     };
-    wait_until("the office is exempt from country blocks", is_at_home);
+    wait_until("the office is exempt from country blocks", is_office_exempt);
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["panic-open"]));
-    assert!(!is_at_home());
+    assert!(!is_office_exempt());
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["panic-open", "--end"]));
-    wait_until("the office is exempt again", is_at_home);
+    wait_until("the office is exempt again", is_office_exempt);
     let (served, _) = registrar.end();
     println!(
         "office: {} registrations, {} challenges, no block",

@@ -123,9 +123,9 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
 
     let page = folder.path().join("page.mmdb");
     std::fs::write(&page, "<html>404</html>").unwrap();
-    let largest = std::fs::read(&new).unwrap();
-    let cut = folder.path().join("cut.mmdb");
-    std::fs::write(&cut, &largest[..largest.len() / 2]).unwrap();
+    let complete = std::fs::read(&new).unwrap();
+    let truncated = folder.path().join("cut.mmdb");
+    std::fs::write(&truncated, &complete[..complete.len() / 2]).unwrap();
     for (file, expected, reason) in [
         (
             &poisoned,
@@ -134,7 +134,7 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
         ),
         (&older, 2, "it was built at 2026-01-21"),
         (&page, 2, "not in MaxMind's format"),
-        (&cut, 2, "not in MaxMind's format"),
+        (&truncated, 2, "not in MaxMind's format"),
     ] {
         let (code, printed) = update(&cluster, 2, &["--file", file.to_str().unwrap()]);
         assert!(

@@ -145,8 +145,8 @@ fn explore(cluster: &Cluster) {
 /// The answers without fields that depend on the time of the request or are not in the log.
 fn shown(cluster: &Cluster, at: Option<u64>) -> Vec<Value> {
     let shown = REQUESTS.iter().map(|path| {
-        let join = if path.contains('?') { '&' } else { '?' };
-        let at = at.map(|at| format!("{join}at={at}")).unwrap_or_default();
+        let separator = if path.contains('?') { '&' } else { '?' };
+        let at = at.map(|at| format!("{separator}at={at}")).unwrap_or_default();
         let mut answer = ask(cluster, &format!("{path}{at}"));
         for name in ["now", "as_of"] {
             answer.as_object_mut().unwrap().remove(name);

@@ -227,20 +227,20 @@ fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
             .iter()
             .all(|write| write.index <= state.applied)
     );
-    let promised: BTreeSet<&str> = acknowledged
+    let acknowledged_addresses: BTreeSet<&str> = acknowledged
         .iter()
         .map(|write| write.address.as_str())
         .collect();
-    assert_eq!(promised.len(), acknowledged.len());
+    assert_eq!(acknowledged_addresses.len(), acknowledged.len());
     for host in 0..cluster.len() {
         let listed = blocks(&cluster.api(host));
         assert!(
-            promised.iter().all(|address| listed.contains(*address)),
+            acknowledged_addresses.iter().all(|address| listed.contains(*address)),
             "host {host} forgot a block"
         );
         assert_eq!(
             listed.len(),
-            promised.len(),
+            acknowledged_addresses.len(),
             "host {host} lists blocks that were not acknowledged"
         );
     }

@@ -22,7 +22,7 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
     }
     let cluster = WireCluster::start();
     let run = |words: &[&str]| output_of(&mut cluster.palisade(DemoNamespace::Host1, words));
-    let holds =
+    let in_kernels =
         |network: &str| DemoNamespace::HOSTS.map(|place| cluster.rules(place).contains(network));
 
     let lasting = "198.51.100.0/24";
@@ -31,11 +31,11 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
     assert!(printed.contains("is dropped on every host"), "{printed}");
     run(&["deny", short, "--for", "1h"]);
     wait_until("every kernel holds both", || {
-        holds(lasting) == [true; 3] && holds(short) == [true; 3]
+        in_kernels(lasting) == [true; 3] && in_kernels(short) == [true; 3]
     });
     run(&["deny", short, "--for", "1s"]);
-    wait_until("the short entry expires", || holds(short) == [false; 3]);
-    assert_eq!(holds(lasting), [true; 3]);
+    wait_until("the short entry expires", || in_kernels(short) == [false; 3]);
+    assert_eq!(in_kernels(lasting), [true; 3]);
     let listed = run(&["deny", "list"]);
     assert!(
         listed.contains("noisy") && !listed.contains(short),
@@ -44,14 +44,14 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
 
     run(&["allow", "198.51.100.7"]);
     wait_until("every kernel has the allowed address", || {
-        holds("198.51.100.7") == [true; 3]
+        in_kernels("198.51.100.7") == [true; 3]
     });
     run(&["allow", "remove", "198.51.100.7"]);
     run(&["deny", "remove", lasting]);
     wait_until("every kernel has removed both", || {
-        holds(lasting) == [false; 3] && holds("198.51.100.7") == [false; 3]
+        in_kernels(lasting) == [false; 3] && in_kernels("198.51.100.7") == [false; 3]
     });
-    assert_eq!(holds("2001:db8:bad::/48"), [true; 3]);
+    assert_eq!(in_kernels("2001:db8:bad::/48"), [true; 3]);
 }
 
 /// Maximum memory growth during imports: a file of 32 MiB, 262,144 entries and the usual overhead.

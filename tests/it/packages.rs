@@ -36,7 +36,7 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
         folder.path().display()
     );
     program(&path("apt-get"), &apt);
-    let programs = format!(
+    let search_path = format!(
         "{}:{}",
         folder.path().display(),
         std::env::var("PATH").unwrap()
@@ -45,7 +45,7 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
         let mut command = Command::new(SCRIPT);
         command
             .arg("example")
-            .env("PATH", &programs)
+            .env("PATH", &search_path)
             .env("POLICY_RC_D", path("policy"));
         output_of(&mut command);
         fs::read_to_string(path("asked")).unwrap()
@@ -77,7 +77,7 @@ fn a_package_that_apt_removes_for_another_is_installed_again() {
     let apt = "[ \"$1\" = install ] || exit 0\nshift 4\n[ \"$*\" != emulator ] || rm has-tools\ntouch \"has-$*\"";
     program(&path("apt-get"), apt);
     fs::write(path("has-tools"), "").unwrap();
-    let programs = format!(
+    let search_path = format!(
         "{}:{}",
         folder.path().display(),
         std::env::var("PATH").unwrap()
@@ -85,7 +85,7 @@ fn a_package_that_apt_removes_for_another_is_installed_again() {
     let mut command = Command::new(SCRIPT);
     command
         .args(["emulator", "tools"])
-        .env("PATH", programs)
+        .env("PATH", search_path)
         .env("POLICY_RC_D", path("policy"));
     let printed = output_of(command.current_dir(folder.path()));
     assert!(

@@ -107,7 +107,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
         DemoNamespace::HOSTS.map(holds) == [true; 3]
     });
     let victim = DemoNamespace::Host1.ipv4().unwrap();
-    let counted = || {
+    let has_counted_drops = || {
         let rules = cluster.rules(DemoNamespace::Host1);
         let counter = rules
             .split("counter countries4")
@@ -125,7 +125,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
                 .run_in(DemoNamespace::Attacker, "/bin/bash")
                 .args(["-c", &send]),
         );
-        counted()
+        has_counted_drops()
     });
     wait_until("hosts stay connected, whatever their country", || {
         cluster.is_whole()
@@ -260,14 +260,14 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     let ports = DemoNamespace::HOSTS.map(|place| socket_in(&cluster, place, 5_060));
     let [attacker, scanner] =
         [DemoNamespace::Attacker, DemoNamespace::Office].map(|place| socket_in(&cluster, place, 0));
-    let [attacks_from, scans_from] = [DemoNamespace::Attacker, DemoNamespace::Office]
+    let [attacker_address, scanner_address] = [DemoNamespace::Attacker, DemoNamespace::Office]
         .map(|place| IpAddr::from(place.ipv4().unwrap()));
     let holds = |cluster: &WireCluster, source| {
         DemoNamespace::HOSTS.map(|place| cluster.kernel_holds(place, source))
     };
-    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacks_from.to_string()]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacker_address.to_string()]));
     wait_until("every kernel drops the attacker", || {
-        holds(&cluster, attacks_from) == [true; 3]
+        holds(&cluster, attacker_address) == [true; 3]
     });
     assert_dropped(&cluster, &attacker, DemoNamespace::Host2, &ports[1]);
 
@@ -276,22 +276,22 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
         &["host", "exclude", "host2", "--note", "another firewall"],
     ));
     assert!(printed.contains("drops nothing any more"), "{printed}");
-    let gets_through = |sender: &UdpSocket| {
+    let wait_until_gets_through = |sender: &UdpSocket| {
         wait_until("the attacker gets through on the excluded host", || {
             scan(sender, DemoNamespace::Host2);
             ports[1].recv(&mut [0; 2_048]).is_ok()
         });
     };
-    gets_through(&attacker);
+    wait_until_gets_through(&attacker);
     assert_dropped(&cluster, &attacker, DemoNamespace::Host1, &ports[0]);
     assert_dropped(&cluster, &attacker, DemoNamespace::Host3, &ports[2]);
 
     // A new attacker is found on the excluded host, which does not drop it for a moment either.
     wait_until("the other hosts drop what the excluded one finds", || {
         scan(&scanner, DemoNamespace::Host2);
-        holds(&cluster, scans_from) == [true, false, true]
+        holds(&cluster, scanner_address) == [true, false, true]
     });
-    gets_through(&scanner);
+    wait_until_gets_through(&scanner);
 
     cluster.reboot(DemoNamespace::Host2, |configuration| configuration);
     let is_excluded = |observer| {
@@ -308,12 +308,12 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     wait_until("the host is excluded after a restart", || {
         is_excluded(DemoNamespace::Host2) && is_excluded(DemoNamespace::Host3)
     });
-    gets_through(&attacker);
-    assert_eq!(holds(&cluster, attacks_from), [true, false, true]);
+    wait_until_gets_through(&attacker);
+    assert_eq!(holds(&cluster, attacker_address), [true, false, true]);
 
     output_of(&mut cluster.palisade(DemoNamespace::Host3, &["host", "include", "host2"]));
     wait_until("every kernel drops the attacker again", || {
-        holds(&cluster, attacks_from) == [true; 3]
+        holds(&cluster, attacker_address) == [true; 3]
     });
     assert_dropped(&cluster, &attacker, DemoNamespace::Host2, &ports[1]);
 }

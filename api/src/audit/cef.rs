@@ -33,12 +33,13 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
     let mut line = format!(
         "CEF:0|Palisade|Palisade|{version}|{action}|{action}|{severity}|externalId={seq} rt={millis}"
     );
-    let (source, source_label) = match record.source.as_deref().map(str::parse) {
+    let (source_key, source_label) = match record.source.as_deref().map(str::parse) {
         Some(Ok(IpAddr::V4(_))) => ("src", None),
         Some(Ok(IpAddr::V6(_))) => ("c6a2", Some("source")),
         Some(Err(_)) | None => ("shost", None),
     };
     for (key, label, value) in [
+        // Each row is a CEF key, the label that a custom key needs, and the value.
         ("act", None, Some(*action)),
         ("outcome", None, Some(result.name())),
         ("reason", None, record.error_code.as_deref()),
@@ -49,7 +50,7 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
             Some(actor.email.as_ref().unwrap_or(&actor.name)),
         ),
         ("suid", None, actor.user_id.as_deref()),
-        (source, source_label, record.source.as_deref()),
+        (source_key, source_label, record.source.as_deref()),
         (
             "requestMethod",
             None,

@@ -91,6 +91,8 @@ const CREATING_SUFFIXES: [&str; 10] = [
     "issue-one-time",
 ];
 
+/// The record's OCSF class and activity id. For API activity, 1 to 4 mean create, read, update and
+/// delete.
 fn class_and_activity(record: &Record) -> (u32, u32) {
     match (
         record.action,

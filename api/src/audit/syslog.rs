@@ -43,6 +43,7 @@ pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -
             .map(|half| frames(&half, sealed, format, sender))
             .concat();
     }
+    // Severity 5 is "notice", and 4 is "warning".
     let severity = match record.result {
         Outcome::Success => 5,
         Outcome::Denied | Outcome::Error => 4,

@@ -58,6 +58,7 @@ fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
     }
 }
 
+/// A header's value; empty if the header is repeated or is not text.
 pub(super) fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     let mut values = headers.get_all(name).iter();
     let first = values.next()?;

@@ -35,7 +35,7 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     };
     // A host without a leader may have missed the end of another host's session.
     if opener != Some(this_host) {
-        let confirm = async {
+        let catch_up = async {
             let _permit = if opener.is_none() {
                 app.auth.unknown_cookies.acquire().await.ok()
             } else {
@@ -43,7 +43,7 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
             };
             app.ports.reads.confirm().await
         };
-        tokio::time::timeout(NEW_SESSION_WAIT, confirm)
+        tokio::time::timeout(NEW_SESSION_WAIT, catch_up)
             .await
             .ok()
             .flatten()?;

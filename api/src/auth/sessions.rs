@@ -104,16 +104,16 @@ impl LoginSession {
         }
     }
 
-    /// Rebuilds a session from the log. `clock` is the wall-clock time at `now`.
+    /// Rebuilds a session from the log. `wall_clock` is the wall-clock time at `now`.
     pub(crate) fn of_log(
         kind: CredentialKind,
         record: SignedIn,
         used_at: Timestamp,
-        clock: Timestamp,
+        wall_clock: Timestamp,
         now: Instant,
     ) -> Self {
-        let expires_at = now + LONGEST.saturating_sub(clock.since(record.at));
-        let idle_deadline = now + LONGEST_IDLE.saturating_sub(clock.since(used_at));
+        let expires_at = now + LONGEST.saturating_sub(wall_clock.since(record.at));
+        let idle_deadline = now + LONGEST_IDLE.saturating_sub(wall_clock.since(used_at));
         Self {
             kind,
             record,
@@ -248,11 +248,11 @@ impl Sessions {
         displaced.map(|other| other.record.session)
     }
 
-    /// Finds a live session and records a use of it. `clock` is the wall-clock time at `now`.
+    /// Finds a live session and records a use of it. `wall_clock` is the wall-clock time at `now`.
     pub(crate) fn touch(
         &mut self,
         id: CredentialId,
-        clock: Timestamp,
+        wall_clock: Timestamp,
         now: Instant,
     ) -> Option<LoginSession> {
         let session = self
@@ -260,8 +260,8 @@ impl Sessions {
             .get_mut(&id)
             .filter(|session| session.is_live(now))?;
         session.idle_deadline = now + LONGEST_IDLE;
-        if clock.since(session.reported) >= REPORT_USE_AFTER && self.used.len() < MAX_SESSIONS {
-            session.reported = clock;
+        if wall_clock.since(session.reported) >= REPORT_USE_AFTER && self.used.len() < MAX_SESSIONS {
+            session.reported = wall_clock;
             self.used.insert(id);
         }
         Some(session.clone())

@@ -56,6 +56,7 @@ pub(crate) fn code(seed: &[u8], step: u64) -> Option<String> {
         &hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, seed),
         &step.to_be_bytes(),
     );
+    // Dynamic truncation (RFC 4226, 5.3): the last four bits give the offset of a 31-bit number.
     let start = usize::from(tag.as_ref().last()? & 0x0f);
     let number = u32::from_be_bytes(*tag.as_ref().get(start..)?.first_chunk()?) & 0x7fff_ffff;
     Some(format!("{:06}", number % 1_000_000))

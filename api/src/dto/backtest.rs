@@ -73,17 +73,17 @@ fn source(difference: &SourceDifference) -> BacktestedSource {
     let Difference {
         source,
         change,
-        was,
-        would,
+        was: actual_penalty,
+        would: simulated_penalty,
     } = found;
-    let was = was.map(penalty);
-    let would = would.map(penalty);
+    let actual_penalty = actual_penalty.map(penalty);
+    let simulated_penalty = simulated_penalty.map(penalty);
     BacktestedSource {
         source: address_text(*source),
         change: change.name().into(),
         registered: *registered,
-        was,
-        would,
+        was: actual_penalty,
+        would: simulated_penalty,
     }
 }
 

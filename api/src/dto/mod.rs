@@ -55,9 +55,9 @@ mod tests {
             truncate(&"ž".repeat(MAX_SHOWN_CHARS)).chars().count(),
             MAX_SHOWN_CHARS
         );
-        let truncate = truncate(&"ž".repeat(MAX_SHOWN_CHARS + 1));
-        assert_eq!(truncate.chars().count(), MAX_SHOWN_CHARS + 1);
-        assert!(truncate.ends_with("ž…"));
+        let truncated = truncate(&"ž".repeat(MAX_SHOWN_CHARS + 1));
+        assert_eq!(truncated.chars().count(), MAX_SHOWN_CHARS + 1);
+        assert!(truncated.ends_with("ž…"));
     }
 
     #[test]

@@ -49,6 +49,7 @@ fn definitions(settings: SchemaSettings, types: &[AddSchema]) -> Object {
     generator.take_definitions(true)
 }
 
+/// Rewrites a derived schema in the style of the published document.
 fn restyle(schema: &mut Schema) {
     let Some(schema) = schema.as_object_mut() else {
         return;

@@ -108,8 +108,8 @@ fn lost(released: &str, document: &Value) -> Vec<String> {
 /// Whether a promise is kept. A response or body may switch to another schema, if that schema keeps
 /// all promises of the former one.
 fn is_kept(promise: &str, promises: &BTreeSet<String>, inventory: &Inventory) -> bool {
-    let is_whole = promise.starts_with('2') || promise.starts_with("body>");
-    if !is_whole {
+    let names_body_schema = promise.starts_with('2') || promise.starts_with("body>");
+    if !names_body_schema {
         return promises.contains(promise);
     }
     let Some((status, former)) = promise.split_once('>') else {

@@ -101,14 +101,14 @@ pub enum RebuildEnd {
 
 /// What a host knows of an address from its own row in the log, and from the feeds that name it.
 pub fn local_facts(views: &ReadModels, this_host: HostId, listings: &[FeedListing]) -> LocalFacts {
-    let enforced = Vec::from_iter(
+    let enforced_listings = Vec::from_iter(
         listings
             .iter()
             .filter(|listings| listings.mode == RuleMode::Enforce),
     );
     let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
-    let feeds = if quorum <= enforced.len() {
-        enforced.first().map(|listings| listings.network)
+    let feeds = if quorum <= enforced_listings.len() {
+        enforced_listings.first().map(|listings| listings.network)
     } else {
         None
     };

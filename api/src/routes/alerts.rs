@@ -124,7 +124,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let compute_view = ComputeView::new(views, now);
         let servers = named_servers(views, rights, &server);
         let ids = Vec::from_iter(servers.iter().flat_map(BTreeMap::keys).copied());
-        let is_narrow =
+        let is_narrowed =
             servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
         let open = match context.past() {
             _ if ended => Vec::new(),
@@ -133,7 +133,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 views,
                 &cluster,
                 &BackgroundTaskView::failing(&background_tasks),
-                is_narrow.then_some(&ids),
+                is_narrowed.then_some(&ids),
                 now,
             ),
         };

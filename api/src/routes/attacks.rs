@@ -109,16 +109,16 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
 
 fn chunks(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterator<Item = String> {
     let mut attacks = attacks.peekable();
-    let mut is_begun = false;
+    let mut has_written_heading = false;
     std::iter::from_fn(move || {
         let mut text = String::new();
-        if !is_begun {
+        if !has_written_heading {
             text.push_str(if format == Format::Csv {
                 CSV_HEADING
             } else {
                 "["
             });
-            is_begun = true;
+            has_written_heading = true;
         } else if attacks.peek().is_none() {
             return None;
         }

@@ -164,7 +164,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let as_of = parameters
         .as_of
         .map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
-    let show = |views: &ReadModels, found: &Found<BlockKey>| {
+    let to_blocks = |views: &ReadModels, found: &Found<BlockKey>| {
         let block_context = BlockContext {
             threshold: views.settings.current().block_threshold,
             view: &cluster,
@@ -180,7 +180,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             .country
             .is_none()
             .then(|| views.denylist.find_newest(&query, now))??;
-        Some((show(views, &found), found.total))
+        Some((to_blocks(views, &found), found.total))
     });
     let (mut items, total) = match newest {
         Some(newest) => newest,
@@ -193,7 +193,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 .search(|app| &app.searches.blocks, cache_key, search)
                 .await?;
             let found = page_of(&found, page);
-            (context.view(|views| show(views, &found)), found.total)
+            (context.view(|views| to_blocks(views, &found)), found.total)
         }
     };
     for block in items.iter_mut() {

@@ -120,8 +120,8 @@ fn harm_of(app: &App, posted: &[PostBlock]) -> Option<String> {
 /// The caller's address, which a block would lock out; `None` if the rules never block it.
 fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
     let now = app.ports.reads.now();
-    let never = app.ports.reads.views().held(remote, None, now).never;
-    never.is_none().then_some(remote)
+    let exemption = app.ports.reads.views().held(remote, None, now).never;
+    exemption.is_none().then_some(remote)
 }
 
 /// The server that a block of this address would cut off.

@@ -201,7 +201,7 @@ fn add_health(
     cluster: &ClusterView,
     rows: &mut [Customer],
 ) -> CustomerCounts {
-    let mut owned: BTreeMap<String, Vec<ServerRow<'_>>> = rows
+    let mut servers_by_customer: BTreeMap<String, Vec<ServerRow<'_>>> = rows
         .iter()
         .map(|row| (row.name.clone(), Vec::new()))
         .collect();
@@ -209,18 +209,18 @@ fn add_health(
         compute_view
             .compute
             .servers()
-            .filter(|server| owned.contains_key(&server.profile.customer)),
+            .filter(|server| servers_by_customer.contains_key(&server.profile.customer)),
     );
     let failing_over = compute_view.failing_over(&servers, cluster);
     for server in servers {
-        if let Some(items) = owned.get_mut(&server.server.profile.customer) {
+        if let Some(items) = servers_by_customer.get_mut(&server.server.profile.customer) {
             items.push(server);
         }
     }
     for row in rows.iter_mut() {
-        row.health = owned
+        row.health = servers_by_customer
             .get(&row.name)
-            .map(|owned| health_of_rows(owned, &failing_over));
+            .map(|servers_by_customer| health_of_rows(servers_by_customer, &failing_over));
     }
     let [trouble, not_safe] = FILTERS.map(|(_, predicate)| {
         rows.iter()

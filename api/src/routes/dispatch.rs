@@ -95,7 +95,7 @@ async fn answer(
         Err(error) => (error.status(), error.code()),
     };
     trace(route, request_id.as_str(), name.as_deref(), &note, code);
-    let is_noted = match status {
+    let needs_audit_note = match status {
         // Clients retry after a 503, and the change may still take effect with an entry of its own.
         StatusCode::SERVICE_UNAVAILABLE => has_only_a_note(route),
         StatusCode::FORBIDDEN => true,
@@ -103,7 +103,7 @@ async fn answer(
         _ if answer.is_ok() => route.audit == Audit::HostLog,
         _ => is_refused || route.audit != Audit::Nothing,
     };
-    if is_noted {
+    if needs_audit_note {
         note.caller.request = Some(Box::new(Arc::unwrap_or_clone(audit_request)));
         let note = RequestNoted {
             status: status.as_u16(),

@@ -79,7 +79,7 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
             .as_ref()
             .map_or(RuleMode::Enforce, |existing| existing.mode),
     };
-    let sealing = match existing {
+    let seal_command = match existing {
         Some(_) => None,
         None => sealed_urls::seal(&call.app, Some(&feed), &mut url).await?,
     };
@@ -94,7 +94,7 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
     };
     let parts = [CommandBody::Feed(FeedEvent::Subscribed(subscribed))]
         .into_iter()
-        .chain(sealing);
+        .chain(seal_command);
     let command = CommandBody::together(parts);
     let index = call.submit(command).await?;
     respond::written(StatusCode::CREATED, index)

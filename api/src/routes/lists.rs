@@ -72,7 +72,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.catch_up(as_of.map(LogIndex::new)).await?;
     let now = context.now();
     let as_of = as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
-    let show = |views: &ReadModels, found: &Found<IpNet>| {
+    let to_rows = |views: &ReadModels, found: &Found<IpNet>| {
         let rows = views.denylist.rows_of_networks(list, found, now).items;
         let items = rows
             .iter()
@@ -90,7 +90,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         views
             .denylist
             .find_newest_listed(list, &query, now)
-            .map(|found| show(views, &found))
+            .map(|found| to_rows(views, &found))
     });
     let (items, total) = match newest {
         Some(newest) => newest,
@@ -117,7 +117,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
                     .await?,
                 page,
             );
-            context.view(|views| show(views, &found))
+            context.view(|views| to_rows(views, &found))
         }
     };
     context.json(&AddressListPage {

@@ -262,7 +262,7 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let server = stored_mail_server(&call).await?;
     let letter = render_example_mail(&call, example.as_deref().unwrap_or("test"))
         .map_err(|advice| ApiError::invalid_field("example", advice))?;
-    let listed = {
+    let first_recipient = {
         let views = call.app.ports.reads.views();
         let others = views.mail.alert_addresses(&views.accounts, &views.compute);
         views
@@ -276,7 +276,7 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let callers_email = call.own_user().ok().map(|user| user.profile.email);
     let to = to
         .or(callers_email)
-        .or(listed)
+        .or(first_recipient)
         .unwrap_or_else(|| server.from.clone())
         .trim()
         .to_owned();

@@ -128,9 +128,9 @@ fn form_of(name: &str) -> Result<WebhookForm, ApiError> {
 /// Finds the user that a request is about.
 type Subject = fn(&Call) -> Result<User, ApiError>;
 
-async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
+async fn show_choice(mut call: Call, find_user: Subject) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let user = subject(&call)?;
+    let user = find_user(&call)?;
     context.json(&context.view(|views| {
         let choice = views.mail.choice_of(&user);
         let settings = &views.mail.notifications;
@@ -156,8 +156,8 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
     }))
 }
 
-async fn choose(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
-    let user = subject(&call)?.person();
+async fn choose(mut call: Call, find_user: Subject) -> Result<Response, ApiError> {
+    let user = find_user(&call)?.person();
     let cluster::MailChoice {
         each_attack,
         daily_summary,

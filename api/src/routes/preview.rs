@@ -45,7 +45,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let since = since.unwrap_or(IndexOrTime::Time(now.before(DEFAULT_LOOKBACK)));
     let wanted = RequestedSettings::try_from(call.json::<PutFirewallSettings>().await?)?;
     let reads = &call.app.ports.reads;
-    let (current, known_source) = {
+    let (current, current_hosts_and_lists) = {
         let views = reads.views();
         (
             views.settings.current().clone(),
@@ -57,7 +57,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let changed_settings = current
         .after(changes, now)
         .map_err(|rejection| ApiError::rejected(&(&rejection).into()))?;
-    let model = model_of(known_source);
+    let model = model_of(current_hosts_and_lists);
     let tests = [
         Backtest::new(model.clone(), current),
         Backtest::new(model, changed_settings),

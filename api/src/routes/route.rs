@@ -88,6 +88,7 @@ impl Route {
         }
     }
 
+    /// Admits callers who have this privilege.
     pub(super) const fn may(self, privilege: Privilege) -> Self {
         self.needs(Permission::Has(privilege))
     }
@@ -97,6 +98,7 @@ impl Route {
         self.needs(Permission::HasInOwn(privilege))
     }
 
+    /// Accepts `?partition=`, which narrows the answer to one customer.
     pub(super) const fn by_customer(mut self) -> Self {
         self.is_by_customer = true;
         self
@@ -113,16 +115,19 @@ impl Route {
         self.audit == Audit::Event && !self.path.starts_with("/settings/firewall")
     }
 
+    /// Marks a partial update, which is run again after a concurrent change.
     pub(super) const fn merges(mut self) -> Self {
         self.merges = true;
         self
     }
 
+    /// Accepts `?confirm=true`, without which a change with harmful side effects is refused.
     pub(super) const fn names_harm(mut self) -> Self {
         self.names_harm = true;
         self
     }
 
+    /// Accepts `?wait=`, which delays the response until the work is done.
     pub(super) const fn waits(mut self) -> Self {
         self.can_wait = true;
         self

@@ -97,12 +97,12 @@ async fn as_user(
             .cloned()
     };
     // Guesses from elsewhere must not keep a user from signing in at the usual address.
-    let is_usual = find()
+    let is_usual_address = find()
         .and_then(|user| user.signed_in)
         .is_some_and(|(_, from)| from == origin.address);
     let account = format!(
         "{} {}",
-        if is_usual { "usual" } else { "other" },
+        if is_usual_address { "usual" } else { "other" },
         email.trim()
     );
     app.auth.admit(origin.address, Some(&account))?;

@@ -286,14 +286,14 @@ async fn submit(
     check_caught_up(&current, expected)?;
     // If the version differs, this may repeat a change that has taken effect. The leader recognises
     // that by the idempotency key, and refuses anything else.
-    let is_new = expected == current.version;
-    let mut changes = if is_new {
+    let is_current_version = expected == current.version;
+    let mut changes = if is_current_version {
         changes(&current)?
     } else {
         Vec::new()
     };
     let sealing = seal_webhook(app, &current, &mut changes).await?;
-    if is_new && changes.is_empty() {
+    if is_current_version && changes.is_empty() {
         let unchanged = SettingsChanged {
             version: expected,
             log_index: applied.get(),

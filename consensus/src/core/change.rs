@@ -118,6 +118,7 @@ impl Core {
             && !log.match_term(metadata.index, metadata.term)
     }
 
+    /// Holds a snapshot message back until its chapters are fetched.
     pub(super) fn park(&mut self, from: HostId, mut message: Message, effects: &mut Vec<Effect>) {
         self.add_self_as_learner(&mut message);
         match self.parked.park(message) {

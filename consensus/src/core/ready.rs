@@ -160,6 +160,7 @@ pub(super) fn advance_applied(core: &mut Core) {
     }
 }
 
+/// Restarts the log at the snapshot of this `Ready`, if it has one.
 fn reset(
     core: &mut Core,
     ready: &Ready,

@@ -49,10 +49,10 @@ impl Core {
     fn successor(&self) -> Option<u64> {
         let log = &self.node.raft.raft_log;
         let written = log.persisted;
-        let is_stuck = log.persisted < log.committed;
+        let is_behind_commit = log.persisted < log.committed;
         let voters = self.node.raft.prs().conf().to_conf_state().voters;
         let progress = self.node.raft.prs().iter().filter(|(id, progress)| {
-            is_stuck
+            is_behind_commit
                 && **id != self.host.get()
                 && voters.contains(id)
                 && progress.recent_active

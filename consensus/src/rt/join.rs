@@ -325,7 +325,7 @@ pub async fn join_from(
 ) -> Result<Certified, JoinError> {
     let connected = connect(tls::pinned_client(token.authority)?, source, address).await;
     let mut stream = connected.map_err(JoinError::explained_to_joiner)?;
-    let text = text(
+    let signed_bytes = text(
         &exporter(stream.get_ref().1, address)?,
         &[&token.id, &key.public_key(), &details],
     );
@@ -333,8 +333,8 @@ pub async fn join_from(
     request.token_id = Bytes::copy_from_slice(&token.id);
     request.public_key = key.public_key();
     request.details = details;
-    request.key_signature = key.sign(&text)?;
-    let proof = token.key().ok_or(JoinError::Key)?.sign(&text);
+    request.key_signature = key.sign(&signed_bytes)?;
+    let proof = token.key().ok_or(JoinError::Key)?.sign(&signed_bytes);
     request.token_signature = Bytes::copy_from_slice(proof.as_ref());
     ask(&mut stream, &Extra::Join(request), address).await
 }
@@ -349,13 +349,13 @@ pub async fn renew(
 ) -> Result<Certified, JoinError> {
     let setup = TlsSetup::new(tls, cluster, host)?;
     let mut stream = connect((*setup.renew_client).clone(), None, address).await?;
-    let text = text(
+    let signed_bytes = text(
         &exporter(stream.get_ref().1, address)?,
         &[&key.public_key()],
     );
     let mut request = peer::Renew::new();
     request.public_key = key.public_key();
-    request.key_signature = key.sign(&text)?;
+    request.key_signature = key.sign(&signed_bytes)?;
     ask(&mut stream, &Extra::Renew(request), address).await
 }
 

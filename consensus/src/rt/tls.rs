@@ -167,11 +167,11 @@ impl TlsSetup {
     ) -> Result<Self, TlsSetupError> {
         let provider = Arc::new(ring::default_provider());
         let chain = certificates(&tls.cert_pem, "certificate")?;
-        let named = chain.first().ok_or(IdentityError::Unreadable);
-        let named = named.and_then(|certificate| host_of(certificate, cluster));
-        let named = named.map_err(|source| TlsSetupError::OwnCertificate { source })?;
-        if named != host {
-            return Err(TlsSetupError::WrongHost { named });
+        let certified_host = chain.first().ok_or(IdentityError::Unreadable);
+        let certified_host = certified_host.and_then(|certificate| host_of(certificate, cluster));
+        let certified_host = certified_host.map_err(|source| TlsSetupError::OwnCertificate { source })?;
+        if certified_host != host {
+            return Err(TlsSetupError::WrongHost { named: certified_host });
         }
         let key = || {
             PrivateKeyDer::from_pem_slice(&tls.key_pem).map_err(|source| TlsSetupError::Pem {

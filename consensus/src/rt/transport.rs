@@ -329,16 +329,16 @@ impl Shared {
     /// The members with a lower id, which this host dials.
     fn older_peers(&self) -> Vec<HostId> {
         let peers = self.peers.borrow();
-        let older = peers.keys().filter(|peer| **peer < self.identity.host);
-        older.copied().collect()
+        let lower_ids = peers.keys().filter(|peer| **peer < self.identity.host);
+        lower_ids.copied().collect()
     }
 
     /// The members that should dial this host and are not connected.
     fn missing_peers(&self) -> Vec<(HostId, SocketAddr)> {
         let links = self.lock_links();
         let peers = self.peers.borrow();
-        let younger = peers.iter().filter(|(peer, _)| self.identity.host < **peer);
-        younger
+        let higher_ids = peers.iter().filter(|(peer, _)| self.identity.host < **peer);
+        higher_ids
             .filter(|(peer, _)| !links.contains_key(peer))
             .map(|(peer, known)| (*peer, known.address))
             .collect()
@@ -349,11 +349,11 @@ impl Shared {
         let has_this_ip = |known: &SocketAddr| known.ip().to_canonical() == address.to_canonical();
         let peers = self.peers.borrow();
         let paths = &self.services.paths;
-        let is_further = |(host, announced): (&HostId, &Vec<SocketAddr>)| {
+        let is_fallback_address = |(host, announced): (&HostId, &Vec<SocketAddr>)| {
             announced.iter().any(has_this_ip) && paths.usable(*host, &peers).iter().any(has_this_ip)
         };
         let is_member = peers.values().any(|peer| has_this_ip(&peer.address))
-            || paths.further().iter().any(is_further);
+            || paths.further().iter().any(is_fallback_address);
         if is_member {
             Origin::Member
         } else {
@@ -501,8 +501,8 @@ async fn supervise(
         .datagrams
         .as_ref()
         .and_then(|socket| socket.try_clone().ok());
-    if let (Some(socket), Some(taker)) = (socket, shared.services.datagrams.clone()) {
-        tasks.spawn(datagrams::receive(Arc::clone(&shared), socket, taker));
+    if let (Some(socket), Some(handler)) = (socket, shared.services.datagrams.clone()) {
+        tasks.spawn(datagrams::receive(Arc::clone(&shared), socket, handler));
     }
     loop {
         for peer in shared.older_peers() {

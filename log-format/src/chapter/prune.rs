@@ -113,6 +113,7 @@ impl<F: DiskFile> Pruner<F> {
         Ok(())
     }
 
+    /// Adds an erased subtree to the run, and joins it with its left siblings into larger subtrees.
     fn erase(&mut self, mut subtree: Subtree) {
         let end = self.file.leaves()
             + self
@@ -137,6 +138,7 @@ impl<F: DiskFile> Pruner<F> {
     }
 }
 
+/// Whether an event is one that expires. Bytes 2 and 3 of its header are its schema number.
 fn expires(event: &EventPart<'_>, payload: &[u8]) -> bool {
     let (Some(kind), [_, _, low, high, ..]) = (event.kind(), event.header) else {
         return false;

@@ -113,13 +113,13 @@ impl CertificateIssued {
     /// number spreads renewals over the window. A suggestion is ignored if it would delay the
     /// renewal by more than half of the time between the planned renewal and the expiry.
     pub fn renewal_in(&self, window: &std::ops::Range<Timestamp>) -> Option<Timestamp> {
-        let share = self
+        let position_in_256ths = self
             .serial
             .get(self.serial.len().saturating_sub(2)..)
             .and_then(|serial| u8::from_str_radix(serial, 16).ok());
         let chosen = window
             .start
-            .after(window.end.since(window.start) / 256 * u32::from(share.unwrap_or_default()));
+            .after(window.end.since(window.start) / 256 * u32::from(position_in_256ths.unwrap_or_default()));
         let is_too_late = self
             .renew_at
             .after(self.expires_at.since(self.renew_at) / 2)

@@ -35,7 +35,7 @@ named! {
 
 impl StoreKind {
     /// The engine that runs the volumes of this kind of store. For a pool, which may be a shared
-    /// one, call [`Self::inner`] first.
+    /// one, first find the store that holds the server.
     pub const fn engine(self) -> EngineKind {
         match self {
             Self::Btrfs | Self::Zfs | Self::Rbd => EngineKind::Lxc,

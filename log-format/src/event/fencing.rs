@@ -90,7 +90,7 @@ impl PathProbed {
             peers,
             ..
         } = &self.path;
-        let hosts = |is_heard| {
+        let peers_with_heard = |is_heard| {
             peers
                 .iter()
                 .filter(move |peer| peer.1 == is_heard)
@@ -103,8 +103,8 @@ impl PathProbed {
             &gateway.map(|mac| mac.to_string()).unwrap_or_default(),
         );
         out.word("filter", filter.map_or("none", BridgeFilter::name));
-        out.list("heard", hosts(true));
-        out.list("unheard", hosts(false));
+        out.list("heard", peers_with_heard(true));
+        out.list("unheard", peers_with_heard(false));
     }
 }
 

@@ -43,10 +43,12 @@ impl Fields {
         self.0.push(Field { name, value });
     }
 
+    /// Adds a trusted value, which is shown without quotes.
     pub(super) fn word(&mut self, name: &'static str, value: impl Display) {
         self.push(name, Value::Word(value.to_string()));
     }
 
+    /// Adds untrusted text, which is shown quoted and escaped.
     pub(super) fn text(&mut self, name: &'static str, text: &Text) {
         self.push(name, Value::Text(text.clone()));
     }
@@ -72,6 +74,7 @@ impl Fields {
         );
     }
 
+    /// Adds a list of trusted values.
     pub(super) fn list(&mut self, name: &'static str, items: impl Iterator<Item = impl Display>) {
         self.push(
             name,
@@ -83,6 +86,7 @@ impl Fields {
         self.word(name, hex(bytes));
     }
 
+    /// Adds the field `by`: who caused the event.
     pub(super) fn actor(&mut self, actor: &Actor) {
         match actor {
             Actor::System => self.word("by", "system"),

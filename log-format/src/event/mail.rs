@@ -62,18 +62,18 @@ pub struct MailOauth {
 
 impl MailServer {
     fn list_fields(server: Option<&Self>, out: &mut Fields) {
-        let text = |field: fn(&Self) -> String| server.map(field).unwrap_or_default();
-        out.string("server", &text(|server| server.host.clone()));
-        out.word("port", text(|server| server.port.to_string()));
+        let field_or_empty = |field: fn(&Self) -> String| server.map(field).unwrap_or_default();
+        out.string("server", &field_or_empty(|server| server.host.clone()));
+        out.word("port", field_or_empty(|server| server.port.to_string()));
         out.word(
             "encryption",
-            text(|server| server.encryption.name().to_owned()),
+            field_or_empty(|server| server.encryption.name().to_owned()),
         );
-        out.string("account", &text(|server| server.user.clone()));
-        out.string("sender", &text(|server| server.from.clone()));
+        out.string("account", &field_or_empty(|server| server.user.clone()));
+        out.string("sender", &field_or_empty(|server| server.from.clone()));
         out.word(
             "may_be_inside",
-            text(|server| server.may_be_inside.to_string()),
+            field_or_empty(|server| server.may_be_inside.to_string()),
         );
     }
 

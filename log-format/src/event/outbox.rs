@@ -126,7 +126,7 @@ pub enum Topic {
         /// The customer, or `system` for the systems without one.
         #[serde(rename = "partition")]
         customer: String,
-        /// The mail names the accounts whose first note of a day came at this time or later.
+        /// The mail names the accounts that were first reported as failing at this time or later.
         since: Timestamp,
     },
     /// The entry's first event, for a customer: the alerts that concern the customer's servers, or

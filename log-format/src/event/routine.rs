@@ -48,7 +48,8 @@ impl RoutinesBegun {
 /// Routine copies have made progress.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RoutinesAdvanced {
-    /// These servers still have the data of their newest recovery points, which count as new.
+    /// These servers have not changed since their newest recovery points, which therefore count as
+    /// up to date.
     pub unchanged: Vec<ServerId>,
     /// These servers may have changed, so their hosts take snapshots and send them.
     pub changed: Vec<ServerId>,

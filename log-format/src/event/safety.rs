@@ -8,6 +8,8 @@ use super::named::named;
 use super::{FailoverMode, Fields};
 use crate::ids::ServerId;
 
+const MINUTES_PER_DAY: u16 = 24 * 60;
+
 /// How often a server is copied to another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename = "CopyEvery")]
@@ -35,7 +37,7 @@ impl ReplicationInterval {
             "off" => Some(Self::Off),
             _ => minutes_in_unit('m', 1)
                 .or_else(|| minutes_in_unit('h', 60))
-                .or_else(|| minutes_in_unit('d', 1_440))
+                .or_else(|| minutes_in_unit('d', MINUTES_PER_DAY))
                 .map(Self::Minutes),
         }
     }
@@ -46,8 +48,8 @@ impl Display for ReplicationInterval {
         match *self {
             Self::Default => out.write_str("default"),
             Self::Off => out.write_str("off"),
-            Self::Minutes(minutes @ 2_880..) if minutes.is_multiple_of(1_440) => {
-                write!(out, "{}d", minutes / 1_440)
+            Self::Minutes(minutes @ 2_880..) if minutes.is_multiple_of(MINUTES_PER_DAY) => {
+                write!(out, "{}d", minutes / MINUTES_PER_DAY)
             }
             Self::Minutes(minutes @ 60..) if minutes.is_multiple_of(60) => {
                 write!(out, "{}h", minutes / 60)
@@ -169,7 +171,7 @@ impl Defaults {
         copy_minutes: Some(Self::COPY_MINUTES),
         failover: FailoverMode::Automatic,
         backup: BackupTarget::Default,
-        restore_test_minutes: Some(30 * 1_440),
+        restore_test_minutes: Some(30 * MINUTES_PER_DAY),
     };
 
     /// How often backups get a restore test.

@@ -90,7 +90,8 @@ impl RecoveryPointKept {
 /// counts did not keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// How many of the newest backups stay, or a value of [`Self::recent_and`].
+    /// How many of the newest backups stay. The highest values also mean "and all backups of two
+    /// days"; read it through the methods.
     pub last: u16,
     /// The number of days for which one backup, the day's newest, is kept.
     pub daily: u16,

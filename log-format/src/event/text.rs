@@ -37,13 +37,13 @@ impl Text {
                 character
             }
         };
-        let mut allowed = input
+        let mut allowed_chars = input
             .trim()
             .chars()
             .map(to_plain_space)
-            .filter(|allowed| is_joiner(*allowed) || !is_deceptive(*allowed));
-        let mut note: String = allowed.by_ref().take(Self::MAX_NOTE).collect();
-        if allowed.next().is_some() {
+            .filter(|allowed_chars| is_joiner(*allowed_chars) || !is_deceptive(*allowed_chars));
+        let mut note: String = allowed_chars.by_ref().take(Self::MAX_NOTE).collect();
+        if allowed_chars.next().is_some() {
             note.pop();
             note.push('…');
         }

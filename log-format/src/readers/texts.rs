@@ -48,6 +48,7 @@ impl<'a, T> Rewriting<'a, T> {
         }
     }
 
+    /// Wraps `inner` with the same location and rewrite function.
     fn around<U>(&self, inner: U) -> Rewriting<'a, U> {
         Rewriting {
             inner,

@@ -213,7 +213,8 @@ fn prepare<D: Disk>(
     Spares::open(Arc::clone(disk), directory, options, WhenFull::Refuse)
 }
 
-/// The last record of a damaged batch, from its header.
+/// The last record of a damaged batch. The spool keeps its ordinal in the header's field for the
+/// commit index.
 fn last_mark_of(header: &BatchHeader) -> Mark {
     Mark {
         sequence: OriginSequence::new(header.last.get()),

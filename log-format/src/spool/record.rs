@@ -38,6 +38,8 @@ pub(super) fn encode(bytes: &mut Vec<u8>, records: &[Numbered]) -> BatchHeader {
     let sequence = |numbered: Option<&Numbered>| {
         LogIndex::new(numbered.map_or(0, |numbered| numbered.record.sequence.get()))
     };
+    // The header is that of the write-ahead log: its `term` holds the first ordinal here, and its
+    // `commit` the last.
     let mut header = BatchHeader {
         body_length: 0,
         nonce: 0,

@@ -54,7 +54,8 @@ impl<F> Segment<F> {
     }
 }
 
-/// The last record before a file.
+/// The last record before a file. The spool keeps its sequence and its ordinal in the header's
+/// `base`, as index and term.
 pub(super) fn before(header: &FileHeader) -> Mark {
     Mark {
         sequence: OriginSequence::new(header.base.index.get()),

@@ -34,6 +34,7 @@ fn scan(data: &[u8]) -> Option<Label> {
     if version != envelope::VERSION {
         return None;
     }
+    // Skip the header, except for the version (1 byte, just read) and the count (2 bytes).
     fields.slice(envelope::HEADER_LENGTH - 3)?;
     let count = fields.u16()?;
     let mut classes = 0;

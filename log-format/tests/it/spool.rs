@@ -468,6 +468,8 @@ fn files_of_a_newer_version_are_refused_and_kept() {
     spool.append(&[record(1, 10, true)]).unwrap();
     drop(spool);
     let file = &files(&disk)[0];
+    // Byte 8 of the file header is the version, bytes 10 and 11 the header's length. The header
+    // ends with its checksum.
     let mut newer = disk.contents(file).unwrap();
     newer[8] += 1;
     let end = usize::from(newer[10]) + 256 * usize::from(newer[11]) - 4;

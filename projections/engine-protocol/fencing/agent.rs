@@ -252,10 +252,10 @@ impl Agent {
             .filter(|probe| !probe.network.is_unshared)
         {
             let has_servers = networks_with_servers.contains(probe.network.name.as_str());
-            let is_followed = urgent_networks.contains(probe.network.name.as_str());
+            let is_urgent = urgent_networks.contains(probe.network.name.as_str());
             let interval = if has_servers && !probe.gateway.is_reached(now) {
                 URGENT_INTERVAL
-            } else if is_followed {
+            } else if is_urgent {
                 CLOSE_INTERVAL
             } else {
                 PROBE_INTERVAL
@@ -264,7 +264,7 @@ impl Agent {
                 .gateway
                 .asked_at
                 .map_or(Duration::MAX, |at| now.saturating_sub(at));
-            let is_needed = has_servers || is_followed || probe.gateway.is_undecided();
+            let is_needed = has_servers || is_urgent || probe.gateway.is_undecided();
             if interval <= waited {
                 due.push((
                     waited.saturating_mul(if is_needed { NEEDED_WEIGHT } else { 1 }),
@@ -349,7 +349,7 @@ impl Agent {
                         .map(|named| named.1)
                 };
                 let is_reached = probe.gateway.is_reached(now);
-                let is_here = |local: &&LocalServer| {
+                let handle_and_is_present = |local: &&LocalServer| {
                     *host == self.host
                         && named(local).is_some_and(|epoch| {
                             self.source_side
@@ -358,7 +358,7 @@ impl Agent {
                 };
                 let present_servers = Vec::from_iter(
                     local_servers
-                        .filter(is_here)
+                        .filter(handle_and_is_present)
                         .map(|local| (local.server, local.gate.epoch)),
                 );
                 if !present_servers.is_empty() {

@@ -106,19 +106,19 @@ pub fn affected<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Ve
             .zip(host)
             .map(|(server, host)| outcome_of(hosting, server, host))
             .unzip();
-        let since = existing_server
+        let outage_since = existing_server
             .and_then(|server| hosting.compute.outage_of(server))
-            .map_or(alert.since, |(_, since)| since);
-        let since = hosting
+            .map_or(alert.since, |(_, outage_since)| outage_since);
+        let outage_since = hosting
             .compute
             .unanswered_since(server.id)
-            .map_or(since, |silent| silent.max(since));
+            .map_or(outage_since, |silent| silent.max(outage_since));
         let hold = existing_server
             .and_then(|server| hosting.compute.failover_of(server, hosting.now)?.err());
         Affected {
             server,
             outcome,
-            point_age: point.flatten().map(|point| since.since(point.taken_at)),
+            point_age: point.flatten().map(|point| outage_since.since(point.taken_at)),
             hold,
         }
     };

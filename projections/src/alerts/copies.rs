@@ -73,10 +73,10 @@ pub(super) fn find(
             ),
         ];
         // A default job may have no servers yet. Its transfer rate means nothing until it has some.
-        let is_waiting = plan.follows_defaults && hosting.compute.is_without_servers(plan);
+        let is_empty_default_job = plan.follows_defaults && hosting.compute.is_without_servers(plan);
         let troubles = troubles
             .into_iter()
-            .filter(|(applies, ..)| *applies && !is_waiting);
+            .filter(|(applies, ..)| *applies && !is_empty_default_job);
         for (_, kind, trouble) in troubles {
             let is_displaced = |server: &Server| {
                 plan.selects(server) && awaits_copy_after_takeover(hosting, server)
@@ -225,13 +225,13 @@ fn add_failed_run_alert(
     alert: Alert,
     findings: &mut Findings,
 ) {
-    let failing = || {
+    let failing_servers = || {
         plan.failing
             .iter()
             .filter_map(|id| hosting.compute.server(*id))
             .filter(|server| hosting.compute.copies(plan, server) && !is_at_site(hosting, server))
     };
-    if failing().next().is_none() {
+    if failing_servers().next().is_none() {
         return;
     }
     let tasks = plan
@@ -247,7 +247,7 @@ fn add_failed_run_alert(
             None
         }
     });
-    let is_away = |host: HostId| {
+    let is_unavailable = |host: HostId| {
         !is_working(hosting, host)
             || hosting.compute.is_away(host)
             || cluster
@@ -272,18 +272,18 @@ fn add_failed_run_alert(
             .find(is_failed)
             .is_some_and(|task| {
                 (server.former_place.is_some() && task.at.host != server.place.host)
-                    || task.work.target().is_some_and(|to| is_away(to.host))
+                    || task.work.target().is_some_and(|to| is_unavailable(to.host))
             })
     };
-    let is_explained = failing().all(|server| {
-        target_of(hosting, plan, server).is_some_and(is_away)
+    let is_explained = failing_servers().all(|server| {
+        target_of(hosting, plan, server).is_some_and(is_unavailable)
             || has_silent_site(hosting, plan)
-            || is_away(server.place.host)
+            || is_unavailable(server.place.host)
             || has_pool_fault(hosting, &server.place)
             || is_outdated(server)
     });
     let alert = with_error(alert, failure.map_or("", |(_, problem)| &problem.detail));
-    findings.add(with_servers(alert, failing()), is_explained);
+    findings.add(with_servers(alert, failing_servers()), is_explained);
 }
 
 /// Whether an ended alert shows that a host or its engine service was down at this time.
@@ -309,7 +309,7 @@ fn find_for_server(hosting: Hosting<'_>, server: &Server, findings: &mut Finding
     let name = &server.profile.name;
     let remedy = format!("`palisade server show {name}` lists its jobs, replicas and backups");
     let alert = |kind, trouble: &str| target.alert(kind, &format!("{name}: {trouble}"), &remedy);
-    let is_hindered = |plan: &ScheduleState| {
+    let is_job_blocked = |plan: &ScheduleState| {
         plan.failing.contains(&server.id)
             || has_silent_site(hosting, plan)
             || target_of(hosting, plan, server).is_some_and(|host| !is_working(hosting, host))
@@ -320,7 +320,7 @@ fn find_for_server(hosting: Hosting<'_>, server: &Server, findings: &mut Finding
             .compute
             .plans_of(server)
             .filter(|plan| hosting.compute.copies(plan, server))
-            .any(is_hindered);
+            .any(is_job_blocked);
     let gap = hosting.compute.protection_gap(server);
     if let Some(test_gap @ ProtectionGap::RestoreTestFailed(..)) =
         hosting.compute.failed_restore_test(server)

@@ -95,16 +95,16 @@ impl DirectAlerts {
 
     /// Begins and ends alerts, and queues their messages.
     pub fn update(&mut self, findings: &DirectFindings, now: Timestamp) {
-        let previous = std::mem::take(&mut self.found);
+        let previous_times = std::mem::take(&mut self.found);
         for alert in &findings.found {
-            let since = previous.get(&alert.id).copied().unwrap_or(now);
+            let since = previous_times.get(&alert.id).copied().unwrap_or(now);
             self.found.insert(alert.id.clone(), since);
-            let standby = if findings.is_sender {
+            let extra_delay = if findings.is_sender {
                 Duration::ZERO
             } else {
                 STANDBY
             };
-            let is_due = self.patience + standby <= now.since(since);
+            let is_due = self.patience + extra_delay <= now.since(since);
             // An alert waits until mail or a webhook is set up.
             if is_due
                 && !findings.addressees.is_empty()
@@ -128,10 +128,10 @@ impl DirectAlerts {
         self.outbox
             .ended
             .retain(|(_, at)| now.since(*at) < FLAPPING.1);
-        let previous = std::mem::take(&mut self.gone);
+        let previous_times = std::mem::take(&mut self.gone);
         let is_gone = |id: &&String| !self.found.contains_key(*id);
         for id in Vec::from_iter(self.outbox.open.keys().filter(is_gone).cloned()) {
-            let since = previous.get(&id).copied().unwrap_or(now);
+            let since = previous_times.get(&id).copied().unwrap_or(now);
             let recent_ends = self
                 .outbox
                 .ended

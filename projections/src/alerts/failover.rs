@@ -234,7 +234,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
 /// both share a mail.
 fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let is_down = hosting.compute.down_since(host).is_some();
-    let patience = match hosting.is_active(host) {
+    let min_outage = match hosting.is_active(host) {
         true if hosting.compute.capabilities_of(host).is_err() => AlertKind::EnginesDown.patience(),
         true if !is_down => Some(FAULT_SETTLES),
         true | false => None,
@@ -245,18 +245,18 @@ fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let has_long_lease = hosting
         .long_lease_until(host)
         .is_some_and(|until| hosting.now < until);
-    let is_out = |server: &&Server| !has_long_lease || hosting.has_fallen_silent(server);
+    let is_out_of_service = |server: &&Server| !has_long_lease || hosting.has_fallen_silent(server);
     let has_lasted = |server: &&Server| {
         hosting
             .compute
             .outage_of(server)
-            .is_some_and(|(_, since)| patience <= Some(hosting.now.since(since)))
+            .is_some_and(|(_, since)| min_outage <= Some(hosting.now.since(since)))
     };
     let servers = hosting
         .compute
         .servers_by_priority(host)
         .into_iter()
-        .filter(is_out)
+        .filter(is_out_of_service)
         .filter(has_lasted);
     let holds = servers.filter_map(|server| {
         Some((
@@ -268,6 +268,7 @@ fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let has_stopped = hosting.long_lease_until(host).is_some() || hosting.is_active(host);
     let holds =
         Vec::from_iter(holds.filter(|(_, hold)| !has_stopped || *hold != FailoverHold::NoLease));
+    // Without a held failover there is no alert.
     holds.first()?;
     let name = hosting.host_name(host);
     let needs_force = holds.iter().any(|(_, hold)| *hold == FailoverHold::NoLease);

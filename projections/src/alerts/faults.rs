@@ -81,6 +81,6 @@ fn uplinks(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<A
                 .lost_uplink(host, &server.profile.nics)
                 .is_some()
     });
-    let taken_over_servers = taken_over(hosting, &alert, host);
-    Some(with_servers(alert, cut_off.chain(taken_over_servers)))
+    let moved_servers = taken_over(hosting, &alert, host);
+    Some(with_servers(alert, cut_off.chain(moved_servers)))
 }

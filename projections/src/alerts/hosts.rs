@@ -106,14 +106,14 @@ fn undecidable_alerts(hosting: Hosting<'_>, host: HostId) -> impl Iterator<Item 
     let alerts = hosting.views.mail.alerts.open().map(|open| &open.alert);
     let host_alerts = alerts
         .filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
-    let is_in_log = |kind| {
+    let can_be_judged_from_log = |kind| {
         matches!(
             kind,
             Some(AlertKind::HostInactive | AlertKind::FailoverHeld | AlertKind::HostStalled)
         )
     };
     host_alerts
-        .filter(move |alert| !is_in_log(AlertKind::of(alert)))
+        .filter(move |alert| !can_be_judged_from_log(AlertKind::of(alert)))
         .map(|alert| alert.id.clone())
 }
 
@@ -128,7 +128,7 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
             remedy,
         )
     };
-    let running = || {
+    let running_servers = || {
         hosting
             .compute
             .servers()
@@ -146,9 +146,9 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
             let text = ", since Palisade was stopped there";
             match until.filter(|until| hosting.now < *until) {
                 // No server is affected yet, so no customer sees this alert.
-                Some(_) if running().next().is_none() => return alert(text, start_remedy),
-                Some(until) if !running().any(|server| hosting.has_fallen_silent(server)) => {
-                    let servers = Vec::from_iter(running());
+                Some(_) if running_servers().next().is_none() => return alert(text, start_remedy),
+                Some(until) if !running_servers().any(|server| hosting.has_fallen_silent(server)) => {
+                    let servers = Vec::from_iter(running_servers());
                     return alert(
                         &format!("{text}; {}", runs_on_until(hosting, &servers, until)),
                         start_remedy,
@@ -167,7 +167,7 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
             since.max(long_lease.unwrap_or(since)),
         ),
         // No failover is planned until the log records the host as inactive.
-        None => with_servers(alert, running()),
+        None => with_servers(alert, running_servers()),
     }
 }
 

@@ -74,8 +74,8 @@ pub fn open(
     open_about(views, cluster, background_tasks, None, now)
 }
 
-/// The open alerts, as from [`open`]. Passing `only_servers` is faster, but the result is then
-/// complete only for hosts, pools and the given servers.
+/// All open alerts. Passing `only_servers` is faster, but the result is then complete only for
+/// hosts, pools and the given servers.
 pub fn open_about(
     views: &ReadModels,
     cluster: &ClusterView,

@@ -395,7 +395,7 @@ fn find_for_server(
     let target = AlertTarget::server(server);
     let name = &server.profile.name;
     let check = hosting.compute.required_check(server);
-    let off_network_cause = off_network(hosting.compute, server, facts.gauges.connection);
+    let offline_cause = off_network(hosting.compute, server, facts.gauges.connection);
     if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
         // An outage is over once the server serves, not when it merely starts again or fails in
         // another way.
@@ -405,21 +405,21 @@ fn find_for_server(
     }
     let outage = outage(&target, server, facts, check.as_ref());
     // A server that has failed a health check is about to get a more specific alert.
-    let is_out = outage.is_some()
+    let is_out_of_service = outage.is_some()
         || (check.is_some() && !facts.is_proven)
-        || off_network_cause.is_some()
+        || offline_cause.is_some()
         || facts.condition != Some(ServerCondition::Running)
         || hosting.compute.state_of(server) != ServerPhase::Running;
     if let Some(alert) = outage {
         findings.add(
             alert,
             has_pool_fault
-                || off_network_cause.is_some()
+                || offline_cause.is_some()
                 || facts.gauges.is_in_emergency == Some(true),
         );
     }
     // Other alerts cover an ended lease, a lost uplink and a missing route.
-    let trouble = match off_network_cause {
+    let trouble = match offline_cause {
         Some(OffNetwork::PortUnplugged) => Some("its port is detached, or its interface is down"),
         Some(OffNetwork::AddressMissing) => Some("its interface has lost its address"),
         Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => {
@@ -454,7 +454,7 @@ fn find_for_server(
             about: &target,
             listing,
             advice,
-            is_out,
+            is_out: is_out_of_service,
         },
         &facts.phones,
         findings,
@@ -604,7 +604,7 @@ fn find_limit_problems(
 ) {
     let name = target.name();
     let log = &hosting.views.mail.alerts;
-    let mut judge = |measured: Option<(LimitUsage, bool)>,
+    let mut add_limit_alerts = |measured: Option<(LimitUsage, bool)>,
                      [near_limit, at_limit]: [(AlertKind, &str); 2],
                      remedy: &str| {
         let [near_limit, at_limit] = [near_limit, at_limit]
@@ -646,7 +646,7 @@ fn find_limit_problems(
             server.place.pool
         ),
     };
-    judge(disk, texts, &remedy);
+    add_limit_alerts(disk, texts, &remedy);
     let texts = [
         (
             AlertKind::ProcessesNearLimit,
@@ -660,7 +660,7 @@ fn find_limit_problems(
     let remedy = format!(
         "`palisade server show {name}` has its busiest processes, and `palisade server set {name} --processes COUNT` raises the limit"
     );
-    judge(
+    add_limit_alerts(
         gauges
             .processes
             .map(|measured| (measured, measured.reaches(AT_LIMIT_PERCENT))),

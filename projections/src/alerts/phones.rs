@@ -156,7 +156,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     } = &facts.outcomes;
     let name = about.name();
     let sides = facts.sides();
-    let mut judge = |kind, side, outcome: Outcome<String>, remedy: &str| match outcome {
+    let mut add_finding = |kind, side, outcome: Outcome<String>, remedy: &str| match outcome {
         Outcome::Works => {}
         Outcome::Fails(text) if side == Side::Block || (sides.contains(&side) && !is_out) => {
             findings.found.push(about.alert(kind, &text, remedy));
@@ -170,14 +170,14 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     let remedy = format!(
         "{listing}, and `palisade explain ADDRESS` says why; run `palisade unblock ADDRESS`, or take it off its list"
     );
-    judge(AlertKind::PhonesBlocked, Side::Block, text, &remedy);
+    add_finding(AlertKind::PhonesBlocked, Side::Block, text, &remedy);
     let text = describe_failure(responses, |()| format!("{name} does not answer its phones"));
     let text = if sides.contains(&Side::Block) {
         Outcome::Unknown
     } else {
         text
     };
-    judge(
+    add_finding(
         AlertKind::SystemSilent,
         Side::System,
         text,
@@ -186,7 +186,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     let text = describe_failure(registrations, |status| {
         format!("{name} refuses the registrations of its phones with {status}")
     });
-    judge(
+    add_finding(
         AlertKind::RegistrationsFailing,
         Side::System,
         text,
@@ -203,7 +203,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         "check its dial plan, its database and its disk",
         |(_, remedy)| remedy,
     );
-    judge(
+    add_finding(
         AlertKind::CallsFailing,
         Side::System,
         text,
@@ -215,7 +215,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
             describe(failures, "it")
         )
     });
-    judge(
+    add_finding(
         AlertKind::TrunkUnregistered,
         Side::Carrier,
         text,
@@ -227,7 +227,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
             describe(failures, "its calls")
         )
     });
-    judge(
+    add_finding(
         AlertKind::CarrierFailing,
         Side::Carrier,
         text,
@@ -243,7 +243,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
             offices_gone.phones
         ),
     });
-    judge(
+    add_finding(
         AlertKind::PhonesGone,
         Side::Office,
         text,

@@ -182,7 +182,8 @@ fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
     )
 }
 
-/// Both ends see a tunnel fail, and one alert is enough.
+/// Both ends see a tunnel fail, so only one gets the alert: the host that misses more peers, or
+/// else the one with the higher id.
 fn tunnel(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
     let rank = |host_id: HostId| {
         (

@@ -106,13 +106,13 @@ impl Tracker {
         let previous = std::mem::take(&mut self.found);
         let mut waiting = Vec::new();
         for alert in &findings.found {
-            let patience = AlertKind::of(alert)
+            let delay = AlertKind::of(alert)
                 .and_then(AlertKind::patience)
                 .unwrap_or(self.set_up_patience);
             let (first_found_at, mut due) = previous
                 .get(&alert.id)
                 .copied()
-                .unwrap_or((now, now.after(patience)));
+                .unwrap_or((now, now.after(delay)));
             if findings.explained.contains(&alert.id) {
                 due = due.max(now.after(PATIENCE_AFTER_CAUSE));
             } else if log.is_unrecorded(alert, now) {
@@ -128,7 +128,7 @@ impl Tracker {
         );
         // Problems of one kind that are due soon after each other mostly have one cause, so they
         // share a mail.
-        let begin = |(alert, first_found_at, due_at): &(&Alert, Timestamp, Timestamp)| {
+        let raise_if_due = |(alert, first_found_at, due_at): &(&Alert, Timestamp, Timestamp)| {
             let since = if alert.since == Timestamp::ZERO {
                 *first_found_at
             } else {
@@ -140,7 +140,7 @@ impl Tracker {
                 ..(*alert).clone()
             })
         };
-        let mut raised = Vec::from_iter(waiting.iter().filter_map(begin));
+        let mut raised = Vec::from_iter(waiting.iter().filter_map(raise_if_due));
         let previous = std::mem::take(&mut self.gone);
         let mut ended = Vec::new();
         let is_own = |alert: &&Alert| {

@@ -62,6 +62,7 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
     let non_user_fields = fields
         .clone()
         .filter(|change| !PERSON.contains(&change.field.as_str()));
+    // An event with an old and a new state separates their fields by a field named `state`.
     let mut states = all_fields.split(|change| change.field == "state");
     let hidden = |field| Change::to(field, HIDDEN.to_owned());
     match account(event) {

@@ -252,10 +252,10 @@ fn pages_have_every_record_once_in_both_orders_also_in_one_long_chapter() {
 fn check_pages(log: &Sparse) {
     let mut all: Vec<u64> = log.entries.iter().map(|(index, _)| index.get()).collect();
     for order in [SortOrder::Ascending, SortOrder::Descending] {
-        for most in [1, 7, 200] {
+        for max_records in [1, 7, 200] {
             let query = Query {
                 order,
-                max_records: most,
+                max_records,
                 ..Query::onwards(LogIndex::new(0), Filter::default())
             };
             let found = log.search(&mut Index::default(), query);

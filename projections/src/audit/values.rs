@@ -72,7 +72,7 @@ impl Values {
         }
     }
 
-    /// Calls [`Self::note`] for an entry in its stored form. All readers of a search share the
+    /// Remembers the values of an entry in its stored form. All readers of a search share the
     /// values, so they are taken from the copy of the entry that a viewer may read.
     pub(super) fn note_for_viewers(&mut self, index: LogIndex, envelope: &Envelope) {
         if Self::are_needed(envelope) {

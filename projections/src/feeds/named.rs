@@ -185,12 +185,7 @@ impl Pages {
         })
     }
 
-    fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) {
-        *if skip.is_some_and(Skip::is_unread) {
-            &mut self.unread
-        } else {
-            &mut self.refused
-        } += 1;
+    fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) { if skip.is_some_and(Skip::is_unread) { self.unread += 1; } else { self.refused += 1; }
         self.first_left_out
             .get_or_insert_with(|| format!("line {line}: {reason}"));
     }
@@ -334,6 +329,7 @@ impl FeedEntries {
         };
         let v4 = covered_addresses(32, |network| matches!(network, IpNet::V4(_)));
         let v6 = covered_addresses(128, |network| matches!(network, IpNet::V6(_)));
+        // Only 2000::/3 of IPv6 is allocated, which has 2^125 addresses.
         v4 > (1_u128 << (32 - MAX_COVERAGE_SHIFT)) || v6 > (1_u128 << (125 - MAX_COVERAGE_SHIFT))
     }
 }

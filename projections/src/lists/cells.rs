@@ -78,6 +78,7 @@ fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
     }
 }
 
+/// The quoted cell at the start of a text, and the text after it; `None` if no such cell is there.
 fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
     let inner = text.trim_start_matches(' ').strip_prefix('"')?;
     let mut quotes = head(inner, LONGEST_QUOTED)

@@ -51,7 +51,7 @@ pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
 }
 
 pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str {
-    let second = second_column(head);
+    let second_column_kind = second_column(head);
     let mut inherited = Facts::default();
     for (index, line) in content(text).filter(|line| !is_rule(line)).enumerate() {
         let (entry, facts) = match line.split_once('#') {
@@ -77,7 +77,7 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
             Line {
                 text: entry,
                 word,
-                second,
+                second: second_column_kind,
             }
             .read(range, facts, sink);
         } else if let Some(verdict) = heading(entry, index) {
@@ -86,7 +86,7 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
             sink.unread(line, line);
         }
     }
-    if second == SecondColumn::Last {
+    if second_column_kind == SecondColumn::Last {
         "text with ranges"
     } else {
         "plain text"

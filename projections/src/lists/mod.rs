@@ -113,10 +113,10 @@ pub enum Unreadable {
 pub fn read(
     file: &[u8],
     wanted: Wanted<'_>,
-    take: &mut dyn FnMut(usize, Found<'_>),
+    on_found: &mut dyn FnMut(usize, Found<'_>),
 ) -> Result<Summary, Unreadable> {
     let Decoded { text, bad_line } = decode::text(file)?;
-    let mut sink = Sink::new(&text, wanted, take);
+    let mut sink = Sink::new(&text, wanted, on_found);
     if let Some(line) = bad_line {
         sink.remark(&line.to_string());
     }

@@ -105,12 +105,12 @@ impl<'a> Sink<'a> {
     pub(super) fn new(
         text: &'a str,
         wanted: Wanted<'a>,
-        take: &'a mut dyn FnMut(usize, Found<'_>),
+        on_found: &'a mut dyn FnMut(usize, Found<'_>),
     ) -> Self {
         Self {
             text,
             wanted,
-            take,
+            take: on_found,
             place: (0, 1),
             sets: BTreeMap::new(),
             has_address: false,

@@ -320,7 +320,7 @@ impl Leases {
         )
     }
 
-    /// Handles the result of asking a majority to confirm the state in `at`.
+    /// Handles the result of asking a majority to confirm the state in `context`.
     pub fn confirmed(
         &mut self,
         context: HostContext<'_>,

@@ -80,6 +80,7 @@ pub(super) fn detach(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest 
     EngineRequest::Shared(SharedRequest::Detach(epoch_token, place.pool.clone()))
 }
 
+/// The request that takes a server's image over only to remove it, keeping no snapshot.
 pub(super) fn discard(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest {
     let pool = place.pool.clone();
     EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {

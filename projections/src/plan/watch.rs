@@ -48,9 +48,9 @@ impl Watch {
         }
     }
 
-    /// The orders for the fence agent, without their key. `unheard` lists the hosts whose pings are
-    /// overdue.
-    pub fn orders(&mut self, compute: &Compute, unheard: &[HostId], now: Duration) -> Orders {
+    /// The orders for the fence agent, without their key. `overdue_hosts` lists the hosts whose
+    /// pings are overdue.
+    pub fn orders(&mut self, compute: &Compute, overdue_hosts: &[HostId], now: Duration) -> Orders {
         let is_own = |task: &&Task| {
             task.ends_lease() && task.work.target().is_some_and(|to| to.host == self.host)
         };
@@ -58,7 +58,7 @@ impl Watch {
         let since = |task: &&Task| (task.id, self.waiting.get(&task.id).copied().unwrap_or(now));
         self.waiting = takeovers.iter().map(since).collect();
         let is_suspect =
-            |host: &HostId| unheard.contains(host) || compute.down_since(*host).is_some();
+            |host: &HostId| overdue_hosts.contains(host) || compute.down_since(*host).is_some();
         let mut watched = BTreeMap::new();
         let suspects = compute
             .engine_hosts()

@@ -17,10 +17,10 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// The maximum number of entries whose cause is kept: some years of monthly drains of 1,000
 /// servers.
 const MAX_CAUSES: usize = 131_072;
-/// The maximum number of entries that are kept as possible causes.
+/// The maximum number of triggers that are kept as possible causes.
 const MAX_SOURCES: usize = 4_096;
 
-/// What can make the cluster act.
+/// Something that can make the cluster act by itself.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Source {
     Fault(HostId),
@@ -35,7 +35,7 @@ enum Source {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Causes {
     of_entries: BTreeMap<LogIndex, LogIndex>,
-    /// The last entry of each source.
+    /// The last entry of each trigger.
     sources: BTreeMap<Source, LogIndex>,
 }
 
@@ -50,7 +50,7 @@ impl Causes {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         let cause = events()
             .flat_map(|event| sources_behind(event, compute))
-            .find_map(|source| self.sources.get(&source));
+            .find_map(|trigger| self.sources.get(&trigger));
         if let Some(cause) = cause.copied()
             && events().all(|event| event.kind() != Kind::ChangeRequested)
         {
@@ -60,25 +60,25 @@ impl Causes {
             }
         }
         self.sources
-            .extend(events().flat_map(sources_in).map(|source| (source, index)));
-        // Forgets the older half of the sources, but never a host's fault or drain.
+            .extend(events().flat_map(sources_in).map(|trigger| (trigger, index)));
+        // Forgets the older half of the triggers, but never a host's fault or drain.
         if self.sources.len() > MAX_SOURCES {
             let mut entries = Vec::from_iter(self.sources.values().copied());
             let (_, middle, _) = entries.select_nth_unstable(MAX_SOURCES / 2);
-            self.sources.retain(|source, last_entry| {
-                *middle < *last_entry || matches!(source, Source::Fault(_) | Source::Drain(_))
+            self.sources.retain(|trigger, last_entry| {
+                *middle < *last_entry || matches!(trigger, Source::Fault(_) | Source::Drain(_))
             });
         }
     }
 }
 
-/// The sources in an event that can cause later entries.
+/// The triggers in an event that can cause later entries.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "few events make the cluster act"
 )]
 fn sources_in(event: &Event) -> Vec<Source> {
-    let source = match event {
+    let trigger = match event {
         Event::Host(HostEvent::Inactive(event)) => Source::Fault(event.host),
         Event::Account(event) => match &**event {
             AccountEvent::CustomerSuspended(event) if event.is_removed => {
@@ -112,7 +112,7 @@ fn sources_in(event: &Event) -> Vec<Source> {
         },
         _ => return Vec::new(),
     };
-    vec![source]
+    vec![trigger]
 }
 
 const fn interrupts(work: &TaskKind) -> bool {
@@ -131,13 +131,13 @@ const fn interrupts(work: &TaskKind) -> bool {
     reason = "few events have a cause in the log"
 )]
 fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
-    let of_task = |task: TaskId| {
+    let task_trigger = |task: TaskId| {
         compute
             .task(task)
             .filter(|task| interrupts(&task.work))
             .map(|task| Source::Task(task.id))
     };
-    let source = match event {
+    let trigger = match event {
         Event::Mail(event) => {
             let MailEvent::AlertsRaised(raised) = &**event else {
                 return Vec::new();
@@ -151,11 +151,11 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
         Event::Compute(event) => match &**event {
             ComputeEvent::BatchAdvanced(event) => Some(Source::Batch(event.batch)),
             ComputeEvent::TaskStarted(started) => source_of_task(started, compute),
-            ComputeEvent::TaskEnded(event) => of_task(event.task),
-            ComputeEvent::PhonesCounted(event) => of_task(event.task),
-            ComputeEvent::TestCallMade(event) => event.task.and_then(of_task),
+            ComputeEvent::TaskEnded(event) => task_trigger(event.task),
+            ComputeEvent::PhonesCounted(event) => task_trigger(event.task),
+            ComputeEvent::TestCallMade(event) => event.task.and_then(task_trigger),
             ComputeEvent::OutageEnded(event) => match (event.outage.task, event.outage.cause) {
-                (Some(task), _) => of_task(task),
+                (Some(task), _) => task_trigger(task),
                 (None, log_format::event::OutageCause::HostDown) => compute
                     .outages()
                     .open_of(event.outage.subject.id)
@@ -166,7 +166,7 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
         },
         _ => None,
     };
-    source.into_iter().collect()
+    trigger.into_iter().collect()
 }
 
 #[expect(

@@ -40,7 +40,7 @@ fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
     }
 }
 
-/// Describes the event in one sentence. `host` returns the display name of a host.
+/// Describes the event in one sentence. `host_name` returns the display name of a host.
 pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> String) -> String {
     match event {
         ComputeEvent::HostCapabilitiesReported(reported) => match &reported.capabilities {
@@ -93,7 +93,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             let assignable = set
                 .policy
                 .give
-                .map_or("any address".to_owned(), |give| give.to_string());
+                .map_or("any address".to_owned(), |range| range.to_string());
             format!(
                 "The network {}{vlan} gives {assignable}, and is open to {others}.",
                 named(&set.name)

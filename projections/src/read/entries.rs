@@ -15,7 +15,7 @@ impl WantedSubject {
     /// Parses an address, or a kind and a name such as `server:pbx1`. The subject need not exist
     /// any more.
     pub fn parse(text: &str) -> Option<Self> {
-        let address = |text: &str| {
+        let parse_network = |text: &str| {
             text.parse()
                 .or_else(|_| text.parse::<IpAddr>().map(IpNet::from))
                 .ok()
@@ -29,8 +29,8 @@ impl WantedSubject {
             Some(("host", id)) => id.parse().ok().map(HostId::new).map(Self::Host),
             Some(("user", email)) => Some(Self::UserNamed(plain_email(email))),
             Some(("task", id)) => TaskId::parse(id).map(Self::Task),
-            Some(("address", text)) => address(text).map(Self::Address),
-            Some(_) | None => address(text).map(Self::Address),
+            Some(("address", text)) => parse_network(text).map(Self::Address),
+            Some(_) | None => parse_network(text).map(Self::Address),
         }
     }
 }

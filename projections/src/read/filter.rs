@@ -169,13 +169,13 @@ impl PartialIpv4 {
     }
 
     fn is_in(&self, address: Ipv4Addr) -> bool {
-        let fits = |(numbers, number): (&[bool; 256], &u8)| {
+        let octet_matches = |(numbers, number): (&[bool; 256], &u8)| {
             numbers.get(usize::from(*number)) == Some(&true)
         };
         address
             .octets()
             .windows(self.0.len())
-            .any(|numbers| self.0.iter().zip(numbers).all(fits))
+            .any(|numbers| self.0.iter().zip(numbers).all(octet_matches))
     }
 }
 

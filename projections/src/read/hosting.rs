@@ -73,7 +73,7 @@ impl<'a> Hosting<'a> {
         point.taken_at.since(self.now) > CLOCK_TOLERANCE
     }
 
-    /// Whether a recovery point is older than `goal`, or of an unknown age.
+    /// Whether a recovery point is older than `max_age`, or of an unknown age.
     pub fn is_late(self, point: &event::RecoveryPoint, max_age: Duration) -> bool {
         max_age < self.now.since(point.taken_at) || self.is_in_the_future(point)
     }
@@ -108,7 +108,7 @@ impl<'a> Hosting<'a> {
     /// Whether a server's newest recovery point in the cluster is older than its jobs allow.
     /// Without one, and without a job that would make one, its newest point at a site counts.
     pub fn has_late_recovery_point(self, server: &Server) -> bool {
-        let plans = |is_to_site: bool| {
+        let replication_jobs = |is_to_site: bool| {
             let replications = self
                 .compute
                 .plans_of(server)
@@ -116,15 +116,15 @@ impl<'a> Hosting<'a> {
             replications.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let replica = self.compute.replicas(server).next_back();
-        let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
+        let is_only_at_sites = replica.is_none() && replication_jobs(false).next().is_none();
         let points_at_sites =
-            plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
+            replication_jobs(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
         let newest = if is_only_at_sites {
             points_at_sites.max_by_key(|point| point.taken_at)
         } else {
             replica
         };
-        let max_age = plans(is_only_at_sites)
+        let max_age = replication_jobs(is_only_at_sites)
             .map(|plan| plan.goal(server, self.now))
             .min();
         newest

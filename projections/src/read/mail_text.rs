@@ -6,7 +6,8 @@ use super::account_text::named;
 use super::event_text::counted;
 use super::protection::sentence::quoted;
 
-/// Describes the event in one sentence. `host` returns the name of the host that made an attempt.
+/// Describes the event in one sentence. `host_name` returns the name of the host that made an
+/// attempt.
 pub(super) fn describe(event: &MailEvent, host_name: impl Fn(Attempt) -> String) -> String {
     match event {
         MailEvent::ServerSet(set) => match &set.after {

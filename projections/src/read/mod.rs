@@ -310,8 +310,8 @@ impl ReadModels {
         }
     }
 
-    /// All rules about an address, and about one of its ports if `port` is set: the same as
-    /// [`Model::held`](crate::decide::Model::held) of the same log.
+    /// All rules about an address, and about one of its ports if `port` is set. The [decision
+    /// model](crate::decide::Model) of the same log gives the same answer.
     pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
         let never_blocked =

@@ -26,12 +26,12 @@ pub type MemoryInUse = BTreeMap<HostId, HostMemory>;
 /// The servers that would start on a host whose memory has run out, in the order of the failover.
 /// Servers and hosts without measurements are not judged.
 pub(super) fn short_of_memory(forecast: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<ServerId> {
-    let Some(source) = memory.get(&forecast.host) else {
+    let Some(failed_host) = memory.get(&forecast.host) else {
         return Vec::new();
     };
-    let bytes_by_server = BTreeMap::from_iter(source.servers.iter().copied());
+    let bytes_by_server = BTreeMap::from_iter(failed_host.servers.iter().copied());
     let mut arrived_bytes = BTreeMap::<HostId, u64>::new();
-    let mut short = Vec::new();
+    let mut without_memory = Vec::new();
     for (server, outcome) in &forecast.outcomes {
         let Survival::FailsOver(recovery) = outcome else {
             continue;
@@ -45,10 +45,10 @@ pub(super) fn short_of_memory(forecast: &HostForecast<'_>, memory: &MemoryInUse)
         let sum = arrived_bytes.entry(recovery.host).or_default();
         *sum = sum.saturating_add(*bytes);
         // Caches can be dropped, and only the host's `used_bytes` leaves them out.
-        let needed = source.used_bytes.min(*sum);
+        let needed = failed_host.used_bytes.min(*sum);
         if target.total_bytes.saturating_sub(target.used_bytes) < needed {
-            short.push(server.id);
+            without_memory.push(server.id);
         }
     }
-    short
+    without_memory
 }

@@ -126,8 +126,8 @@ fn recorded(observed_at: Timestamp, event: Event) -> Recorded {
 
 /// Builds entries of one to three attacks. One entry erases the attack data of older entries.
 /// Sometimes one attack is repeated for so long that whole segments have one value in a column.
-fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fixture {
-    let mut numbers = Prng(seed);
+fn fixture(seed: u64, entries: u64, interval: Duration, erasing_entry: Option<u64>) -> Fixture {
+    let mut prng = Prng(seed);
     let mut fixture = Fixture {
         views: ReadModels::default(),
         rows: Vec::new(),
@@ -137,16 +137,16 @@ fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fix
     let mut repeated = None;
     for entry in 1..=entries {
         if entry % 300 == 1 {
-            repeated = (numbers.below(4) == 0).then(|| numbers.attack());
+            repeated = (prng.below(4) == 0).then(|| prng.attack());
         }
         fixture.now = fixture
             .now
-            .after(apart + Duration::from_nanos(1 + numbers.below(1_000_000)));
+            .after(interval + Duration::from_nanos(1 + prng.below(1_000_000)));
         let index = LogIndex::new(entry);
         let at = fixture.now;
-        let observed_at = Timestamp::from_nanos(at.nanos() + 500_000 - numbers.below(1_000_000));
+        let observed_at = Timestamp::from_nanos(at.nanos() + 500_000 - prng.below(1_000_000));
         let mut events = Vec::new();
-        if erased == Some(entry) {
+        if erasing_entry == Some(entry) {
             let last = LogIndex::new(entry / 3);
             let cut = RetentionCut {
                 chapter: ChapterNumber::new(1),
@@ -156,9 +156,9 @@ fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fix
             events.push(recorded(at, Event::Chapter(ChapterEvent::Erased(cut))));
             fixture.rows.retain(|row| last < row.id.index);
         }
-        let host = 1 + numbers.below(3);
-        for _ in 0..=numbers.below(3) {
-            let attack = repeated.clone().unwrap_or_else(|| numbers.attack());
+        let host = 1 + prng.below(3);
+        for _ in 0..=prng.below(3) {
+            let attack = repeated.clone().unwrap_or_else(|| prng.attack());
             let id = Position {
                 index,
                 ordinal: u16::try_from(events.len()).unwrap(),

@@ -455,7 +455,7 @@ fn submit(world: &mut World, body: CommandBody) {
 }
 
 /// Cuts, seals and, once allowed, erases a chapter after some of the steps.
-fn live_through_an_erasure(steps: &[Step], cut_at: usize, rest: u64) -> (World, LogIndex) {
+fn live_through_an_erasure(steps: &[Step], cut_at: usize, idle_seconds: u64) -> (World, LogIndex) {
     let mut world = World::new();
     let (before, after) = steps.split_at(cut_at.min(steps.len()));
     submit(
@@ -484,7 +484,7 @@ fn live_through_an_erasure(steps: &[Step], cut_at: usize, rest: u64) -> (World, 
     for step in meanwhile.iter() {
         take(&mut world, step);
     }
-    world.pass(rest);
+    world.pass(idle_seconds);
     for step in meanwhile.iter() {
         take(&mut world, step);
     }

@@ -130,8 +130,9 @@ impl<'a> Message<'a> {
             let mut line_feed_mask = scan::line_feed_mask_from(block, base);
             while line_feed_mask != 0 {
                 let end = base + line_feed_mask.trailing_zeros() as usize + 1;
+                // Clears the lowest set bit, which is the line feed that was just used.
                 line_feed_mask &= line_feed_mask - 1;
-                let (kind, value_start) = match spelling::read(block.get(start..)?) {
+                let (kind, value_offset) = match spelling::read(block.get(start..)?) {
                     Some(spelling) => (spelling.name, start + usize::from(spelling.length)),
                     None => match block.get(start..end)? {
                         b"\r\n" | b"\n" => {
@@ -141,13 +142,13 @@ impl<'a> Message<'a> {
                         }
                         [b' ' | b'\t', ..] => return None,
                         line => header::read(line)
-                            .map(|(name, value_start)| (name.kind(), end - value_start.len()))?,
+                            .map(|(name, value_offset)| (name.kind(), end - value_offset.len()))?,
                     },
                 };
                 // All unknown headers write to one spare slot, which saves a branch.
                 let bit = kind.bit() & !HeaderName::Other.bit();
                 if present & bit == 0 {
-                    *self.value_ranges.get_mut(kind as usize)? = (value_start as u16, end as u16);
+                    *self.value_ranges.get_mut(kind as usize)? = (value_offset as u16, end as u16);
                     present |= bit;
                 } else if REPEATABLE & bit != 0 {
                     self.repeated |= bit;

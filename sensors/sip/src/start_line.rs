@@ -48,7 +48,7 @@ pub(crate) fn parse(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     request(line)
 }
 
-/// Reads a response in the usual form. [`response`] reads all others.
+/// Fast path for a response in the usual form.
 #[inline(always)]
 fn usual_response(line: &[u8]) -> Option<StartLine<'_>> {
     let (version, rest) = line
@@ -74,7 +74,7 @@ fn usual_response(line: &[u8]) -> Option<StartLine<'_>> {
     })
 }
 
-/// Reads a request in the usual form. [`request`] reads all others.
+/// Fast path for a request in the usual form.
 #[inline(always)]
 fn usual_request(line: &[u8]) -> Option<StartLine<'_>> {
     let (method, _) = scan::split(line, scan::find(line, b' ')?);

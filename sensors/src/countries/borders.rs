@@ -51,14 +51,14 @@ impl Borders {
             self.offsets.push(self.bytes.len());
         }
         let distance = first - self.last.map_or(0, |(before, _)| before);
-        let zeros = (distance.trailing_zeros() / 8).min(15);
-        let digits = distance >> (8 * zeros);
+        let zero_bytes = (distance.trailing_zeros() / 8).min(15);
+        let digits = distance >> (8 * zero_bytes);
         let needed = (u128::BITS - digits.leading_zeros()).div_ceil(8) as usize;
-        let (index, width) = (0..)
+        let (width_index, width) = (0..)
             .zip(WIDTHS)
             .find(|(_, width)| needed <= *width)
             .unwrap_or((3, 16));
-        let head = number_of(country) << 6 | (zeros as u16) << 2 | index;
+        let head = number_of(country) << 6 | (zero_bytes as u16) << 2 | width_index;
         self.bytes.extend(
             head.to_le_bytes()
                 .into_iter()

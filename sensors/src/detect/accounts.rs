@@ -23,7 +23,7 @@ const IN_USE: Duration = Duration::from_secs(30 * 86_400);
 /// An account at a victim. The key is a hash of both.
 #[derive(Debug, Clone, Copy, Default)]
 struct Account {
-    /// Failed sources, each as its [`short`] hash.
+    /// Failed sources, each as a 32-bit hash.
     sources: [u32; SOURCES],
     count: u8,
     began: Timestamp,

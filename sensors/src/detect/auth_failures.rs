@@ -53,7 +53,7 @@ pub(super) struct FailingSource {
     auth_failures: VecDeque<AuthFailure>,
     /// At most [`MAX_TRACKED_ACCOUNTS`] entries, and one for all further accounts.
     by_account: Vec<AccountFailures>,
-    /// The different accounts whose password was wrong since `named_at`, at most
+    /// The different accounts whose password was wrong in the current hour, at most
     /// [`MAX_DISTINCT_ACCOUNTS`].
     names: Vec<u32>,
     named_at: Timestamp,
@@ -166,7 +166,8 @@ impl AuthFailure {
         matches!(self.ambiguity, Ambiguity::OldNonce | Ambiguity::OtherRealm) && !self.is_repeated()
     }
 
-    /// Whether a success may still follow: [`Self::is_step`] is true, or the response may be late.
+    /// Whether a success may still follow: a legitimate phone may get this rejection first, or the
+    /// response may be late.
     pub(super) fn may_pass(&self) -> bool {
         self.is_step() || (self.ambiguity == Ambiguity::Unsaid && !self.is_repeated())
     }
@@ -267,7 +268,7 @@ impl FailingSource {
             );
         }
         // A phone with an old nonce, behind a proxy with its own realm, is rejected once for each.
-        let step = |auth_failure: &AuthFailure| {
+        let rejection_key = |auth_failure: &AuthFailure| {
             (
                 auth_failure.name,
                 auth_failure.ambiguity == Ambiguity::OtherRealm,
@@ -276,7 +277,7 @@ impl FailingSource {
         let earlier = self
             .auth_failures
             .iter()
-            .filter(|other| step(other) == step(&auth_failure))
+            .filter(|other| rejection_key(other) == rejection_key(&auth_failure))
             .count();
         auth_failure.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
         if self.may_be_barred(&auth_failure) {
@@ -348,13 +349,13 @@ impl FailingSource {
     /// that of the further accounts.
     fn index_for(&mut self, auth_failure: AuthFailure) -> Option<usize> {
         let account = Some(auth_failure.account);
-        let with_account = self
+        let named_entries = self
             .by_account
             .iter()
             .enumerate()
             .filter(|(_, tracked)| tracked.account.is_some());
-        if with_account.clone().count() < MAX_TRACKED_ACCOUNTS
-            || with_account
+        if named_entries.clone().count() < MAX_TRACKED_ACCOUNTS
+            || named_entries
                 .clone()
                 .any(|(_, tracked)| tracked.account == account)
         {
@@ -364,7 +365,7 @@ impl FailingSource {
             !tracked.is_within(Span::Hour, auth_failure.at)
                 || (auth_failure.is_at_phone && !tracked.is_at_phone)
         };
-        let Some((index, _)) = with_account
+        let Some((index, _)) = named_entries
             .filter(|(_, tracked)| is_evictable(tracked))
             .min_by_key(|(_, tracked)| tracked.last)
         else {

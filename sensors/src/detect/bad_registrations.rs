@@ -119,12 +119,12 @@ impl BadRegistrations {
     /// Counts a failed authentication of a source at a victim.
     pub(crate) fn auth_failure(
         &mut self,
-        ends: AddressPair,
+        addresses: AddressPair,
         auth_failure: AuthFailure,
         facts: SourceFacts,
-        is_on: impl Fn(Rule) -> bool,
+        is_rule_on: impl Fn(Rule) -> bool,
     ) -> Option<Outcome> {
-        let (source, victim) = ends;
+        let (source, victim) = addresses;
         let limits = Limits {
             minute: self.own_limit.unwrap_or(self.limits.minute),
             ..self.limits
@@ -133,7 +133,7 @@ impl BadRegistrations {
             if facts.is_known { limits.factor + 1 } else { 0 }.max(CROWD_LIMIT_FACTOR),
         );
         let failing_source = if facts.is_known {
-            &mut self.known_at(ends, facts)?.failing_source
+            &mut self.known_at(addresses, facts)?.failing_source
         } else {
             self.unknown_source(source, auth_failure.strength)?
         };
@@ -150,7 +150,7 @@ impl BadRegistrations {
             limits,
             facts,
         };
-        let triggered = budget_check.weigh(&is_on);
+        let triggered = budget_check.weigh(&is_rule_on);
         let pace = failing_source.pace(auth_failure.account);
         let recent = facts.is_known.then(|| failing_source.sum_of(|_| true));
         let closes_stale_ports = !facts.is_known
@@ -210,7 +210,7 @@ impl BadRegistrations {
         {
             outcome.triggered = self
                 .count_for_networks(source, limits, auth_failure.at)
-                .filter(|triggered| is_on(triggered.rule));
+                .filter(|triggered| is_rule_on(triggered.rule));
         }
         Some(outcome)
     }
@@ -270,7 +270,8 @@ impl BadRegistrations {
         users
     }
 
-    /// Clears failed authentications as [`Striker::clear`] does. Returns whether there were any.
+    /// Clears the failed authentications that a success of this account explains. Returns whether
+    /// there were any.
     pub(crate) fn clear(
         &mut self,
         ends: AddressPair,

@@ -120,7 +120,7 @@ impl BudgetCheck<'_> {
         let rules =
             rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
         if self.facts.is_known {
-            let cost = |triggered: &Triggered| {
+            let severity = |triggered: &Triggered| {
                 (
                     triggered.max_sanction,
                     !matches!(triggered.scope, Scope::AddressPort(_)),
@@ -130,7 +130,7 @@ impl BudgetCheck<'_> {
             return rules
                 .filter_map(|(rule, span, limit)| self.weigh_known(rule, span, limit))
                 .rev()
-                .max_by_key(cost);
+                .max_by_key(severity);
         }
         let mut triggered = rules
             .filter_map(|(rule, span, limit)| self.weigh_unknown_source(rule, span, limit))
@@ -276,41 +276,41 @@ impl BudgetCheck<'_> {
         };
         let is_guess = pace == Pace::Guessing
             || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
-        let is_used_up = is_guess && budget <= source_sum.proven();
-        let is_port_due = limit <= port_sum.proven();
-        let proven = |sum: Sum, scope, max_sanction| Triggered {
+        let is_shared_budget_used_up = is_guess && budget <= source_sum.proven();
+        let is_port_over_limit = limit <= port_sum.proven();
+        let proven_trigger = |sum: Sum, scope, max_sanction| Triggered {
             rule,
             evidence: Evidence::Proven,
             count: sum.proven(),
             scope,
             max_sanction,
         };
-        if auth_failure.strength != Strength::Proven || !(is_used_up || is_port_due) {
+        if auth_failure.strength != Strength::Proven || !(is_shared_budget_used_up || is_port_over_limit) {
             // Proven and unproven guesses share the budget, or mixing them would double it.
             let report = Triggered {
                 evidence: Evidence::Unproven,
                 count: source_sum.all(),
-                ..proven(source_sum, Scope::Address, Sanction::Observe)
+                ..proven_trigger(source_sum, Scope::Address, Sanction::Observe)
             };
             return (is_guess && budget <= source_sum.all()).then_some(report);
         }
-        let sum = if is_port_due && !is_used_up {
+        let sum = if is_port_over_limit && !is_shared_budget_used_up {
             port_sum
         } else {
             source_sum
         };
         Some(match port {
-            Port::Shared => proven(sum, Scope::Address, Sanction::Observe),
-            Port::Trunk if !is_used_up => proven(sum, Scope::Address, Sanction::Observe),
-            Port::Idle if is_used_up && is_minute && !is_unsure => proven(
+            Port::Shared => proven_trigger(sum, Scope::Address, Sanction::Observe),
+            Port::Trunk if !is_shared_budget_used_up => proven_trigger(sum, Scope::Address, Sanction::Observe),
+            Port::Idle if is_shared_budget_used_up && is_minute && !is_unsure => proven_trigger(
                 source_sum,
                 failing_source.whole_source_scope(),
                 Sanction::Permanent,
             ),
-            Port::Idle if is_unsure && !is_port_due => {
-                proven(source_sum, Scope::Address, Sanction::Observe)
+            Port::Idle if is_unsure && !is_port_over_limit => {
+                proven_trigger(source_sum, Scope::Address, Sanction::Observe)
             }
-            Port::Idle | Port::Phone | Port::Trunk => proven(
+            Port::Idle | Port::Phone | Port::Trunk => proven_trigger(
                 sum,
                 Scope::AddressPort(auth_failure.port),
                 Sanction::Permanent,

@@ -15,6 +15,8 @@ impl Challenged {
         Self(Paged::new(BUCKETS))
     }
 
+    /// Moves the request's hash to the front of its bucket. The high half selects the bucket, and
+    /// the low half is stored.
     pub(crate) fn note(&mut self, request: u64) {
         if let Some(bucket) = self.0.get_mut((request >> 32) as usize % BUCKETS) {
             let index = bucket

@@ -31,8 +31,7 @@ fn is_sipvicious(tag: &[u8]) -> bool {
     if !ends_with_digit || !tag.len().is_multiple_of(2) || tag.len() < 8 {
         return false;
     }
-    // The number of text bytes before the separator, and of digits after it.
-    let mut parts = (0_usize, 0_usize);
+    let mut text_bytes = 0_usize; let mut digits_after_separator = 0_usize;
     let mut is_after_separator = false;
     for pair in tag.chunks_exact(2) {
         let [high, low] = pair else { return false };
@@ -41,12 +40,11 @@ fn is_sipvicious(tag: &[u8]) -> bool {
         };
         match (high << 4 | low, is_after_separator) {
             (1, false) => is_after_separator = true,
-            (b' '..=b'~', false) => parts.0 += 1,
-            (b'0'..=b'9', true) => parts.1 += 1,
+            (b' '..=b'~', false) => text_bytes += 1, (b'0'..=b'9', true) => digits_after_separator += 1,
             _ => return false,
         }
     }
-    parts.0 > 0 && parts.1 >= SIPVICIOUS_DIGITS
+    text_bytes > 0 && digits_after_separator >= SIPVICIOUS_DIGITS
 }
 
 /// sippts: a branch of 71 lower-case letters and digits, a tag of 8 and a Call-ID of 32 hexadecimal

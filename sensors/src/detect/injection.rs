@@ -39,7 +39,7 @@ fn has_code(user: &[u8]) -> bool {
     quotes > 1
 }
 
-/// The size of the search window, which fits the longest of [`MARKS`].
+/// The size of the search window, which fits the longest pattern below.
 const WINDOW: usize = 16;
 /// Sequences that end a string and begin a command, in lower case.
 const MARKS: [&[u8]; 12] = [

@@ -168,7 +168,8 @@ impl Phone {
         std::mem::replace(&mut self.failures.get_or_insert_default().refused_at, now) < since
     }
 
-    /// Counts a failure of the phone's own account, as [`Tries::take`] does.
+    /// Counts a failure of the phone's own account. Returns whether the tries have a steady pace by
+    /// now; `None` if they are too fast.
     pub(super) fn failed(&mut self, now: Timestamp) -> Option<bool> {
         self.failures.get_or_insert_default().first.take(now)
     }
@@ -203,8 +204,8 @@ impl Office {
             }
             return now.saturating_sub(std::mem::replace(&mut phone.at, now)) >= LASTS;
         }
-        let is_twin = |phone: &Phone| phone.socket() == socket && phone.name.owner == name.owner;
-        if kind == Kind::Restored && self.phones.iter().any(is_twin) {
+        let has_same_socket_and_owner = |phone: &Phone| phone.socket() == socket && phone.name.owner == name.owner;
+        if kind == Kind::Restored && self.phones.iter().any(has_same_socket_and_owner) {
             return false;
         }
         let with_same_login = self.phones.iter_mut().filter(|phone| phone.has_login(name));
@@ -212,7 +213,7 @@ impl Office {
             failures.returns.succeed(socket);
         }
         self.phones.retain(|phone| {
-            phone.is_kept(now) && !(phone.kind == Kind::Restored && is_twin(phone))
+            phone.is_kept(now) && !(phone.kind == Kind::Restored && has_same_socket_and_owner(phone))
         });
         let of_account = || {
             self.phones
@@ -353,8 +354,9 @@ impl Office {
             .spares(socket, ended_at, now)
     }
 
-    /// Counts a failure of a phone's second line, as [`Tries::take`] does. Each account may have
-    /// only one second line.
+    /// Counts a failure of a phone's second line, of which each account may have only one. Returns
+    /// whether the tries have a steady pace by now; `None` if they are too fast or belong to no
+    /// second line.
     pub(super) fn count_second_line_failure(
         &mut self,
         socket: Socket,

@@ -85,9 +85,9 @@ impl OneWay {
         let Some(entry) = self.accounts.entry((Subject::of(source), account)) else {
             return Sent::Once;
         };
-        let is_in_row = entry.at != Timestamp::ZERO && now.since(entry.at) < CONSECUTIVE_WINDOW;
+        let is_consecutive = entry.at != Timestamp::ZERO && now.since(entry.at) < CONSECUTIVE_WINDOW;
         let is_new_nonce = entry.nonce != nonce;
-        let consecutive = if is_in_row {
+        let consecutive = if is_consecutive {
             entry.row.saturating_add(1)
         } else {
             1

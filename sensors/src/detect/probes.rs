@@ -57,7 +57,7 @@ impl Probes {
     ) -> Monitoring {
         let count = u32::from(self.count);
         let span_seconds = self.last.saturating_sub(self.first);
-        let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
+        let address_bits: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();
         let is_unsuccessful = probed_count < 2 * silent_count
             && if is_slow {
@@ -67,9 +67,9 @@ impl Probes {
             } <= silent_count;
         if count == 0 || span_seconds + AT_ONCE < count || is_unsuccessful {
             Monitoring::No
-        } else if 2 * addresses <= count {
+        } else if 2 * address_bits <= count {
             Monitoring::Yes
-        } else if addresses >= SCAN_ADDRESS_BITS || span_seconds >= MONITORING_RETURN_SECONDS {
+        } else if address_bits >= SCAN_ADDRESS_BITS || span_seconds >= MONITORING_RETURN_SECONDS {
             Monitoring::No
         } else if is_slow && are_options {
             Monitoring::Yes

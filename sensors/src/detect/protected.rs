@@ -65,7 +65,7 @@ struct Successes {
     looked_up_at: u32,
     /// When the source was last reported to the firewall.
     reported_at: u32,
-    /// When the number of accounts in `recorded` was sent to the cluster's log.
+    /// When the number of accounts was last sent to the cluster's log.
     recorded_at: u32,
     /// When the `restored` accounts, which other sensors have seen, stop counting.
     restored_until: u32,
@@ -621,8 +621,8 @@ impl Protected {
             .then(|| addresses(path.source, sockets))
     }
 
-    /// Records that a phone's port was closed. Returns further ports to close; see
-    /// [`Office::close_phone`].
+    /// Records that a phone's port was closed. If it is the account's second closed port, returns
+    /// the account's other ports to close too.
     pub(crate) fn close_phone(&mut self, path: Path, port: u16, now: Timestamp) -> Vec<SocketAddr> {
         let successes = self.table.get_mut(&self.pair(path.source, path.victim));
         let others = successes.map(|successes| {

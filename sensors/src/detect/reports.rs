@@ -91,6 +91,8 @@ impl VerdictScope {
         }
     }
 
+    /// The scope as one number: the port or prefix length in bits 0-15, a tag in bits 16-17, and
+    /// the system's hash in the high half.
     fn number(self) -> u64 {
         match self {
             Self::Whole => 0,

@@ -659,9 +659,9 @@ impl Source {
 
     #[inline]
     pub(crate) fn has_enough_to_judge(&self, limits: &Limits) -> bool {
-        let least = |limit: u32| u8::try_from(limit.max(1)).unwrap_or(u8::MAX);
-        least(limits.users.count) <= self.open_users
-            || least(limits.victims.count.min(limits.victims_slow.count)) <= self.open_victims
+        let threshold = |limit: u32| u8::try_from(limit.max(1)).unwrap_or(u8::MAX);
+        threshold(limits.users.count) <= self.open_users
+            || threshold(limits.victims.count.min(limits.victims_slow.count)) <= self.open_victims
     }
 
     /// Whether to schedule a check for when [`GRACE`] is over. Returns true only once until the

@@ -80,7 +80,7 @@ struct Network {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Level {
     Usual,
-    /// More unknown sources fail than usual. `is_news` is set once an hour.
+    /// More unknown sources fail than usual. `is_first_report` is set once an hour.
     Raised {
         sources: u32,
         is_first_report: bool,
@@ -209,15 +209,15 @@ impl Targets {
 
 impl Target {
     const fn raised(&mut self, sources: u32, hour: u64) -> Level {
-        let is_news = self.reported_hour != hour;
+        let is_first_report = self.reported_hour != hour;
         self.reported_hour = hour;
         Level::Raised {
             sources,
-            is_first_report: is_news,
+            is_first_report,
         }
     }
 
-    /// Updates the baseline `usual` with the last hour, and with the quiet hours after it.
+    /// Updates the baseline with the last hour, and with the quiet hours after it.
     fn learn(&mut self, elapsed_hours: u64) {
         let seen_eighths = self.unknown_sources.count() * 8;
         // The first hour sets the usual number, up to a maximum because it may be the hour of an

@@ -127,7 +127,7 @@ impl TftpRule {
         };
         let counters = self.sources.entry(Subject::of(source))?;
         let name = (hash.finish() as u32).max(1);
-        let is_fresh = counters.note(name, now);
+        let is_new_name = counters.note(name, now);
         counters.follow(Transfer {
             port,
             is_phone: mac.is_some(),
@@ -138,7 +138,7 @@ impl TftpRule {
         });
         // A starting phone requests many files of its own. Only files of many phones lead to a
         // block.
-        let is_within_name_limit = !is_fresh || counters.fresh.take(limits.tftp, now);
+        let is_within_name_limit = !is_new_name || counters.fresh.take(limits.tftp, now);
         let proven = counters.proven.sum(limits.tftp_proven.within, now);
         if is_within_name_limit && counters.all.take(limits.tftp_all, now) {
             None

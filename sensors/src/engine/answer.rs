@@ -115,11 +115,11 @@ impl Engine {
                 // The response may be to another sender's request with the same branch.
                 let sender =
                     || self.name(message.from().map(|from| from.user()).unwrap_or_default());
-                let is_good = matches!(
+                let has_passed = matches!(
                     attempt_outcome,
                     AttemptOutcome::Success | AttemptOutcome::Passed
                 );
-                if is_good && kind != AttackKind::Register && sender() != attempt.name.owner {
+                if has_passed && kind != AttackKind::Register && sender() != attempt.name.owner {
                     attempt_outcome = AttemptOutcome::Neutral;
                 }
                 self.transactions.settle(kind, key, attempt_outcome);
@@ -344,9 +344,9 @@ impl Engine {
             &[]
         };
         // A phone subscribes for its own user. A MESSAGE goes to another one.
-        let is_own =
+        let is_about_own_user =
             || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == to_user);
-        let asks_for_somebody = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");
+        let is_addressed_to_user = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");
         let is_known = || self.protected.knows(path.source, path.victim, seen.now);
         let is_trunk = || {
             self.protected
@@ -369,7 +369,7 @@ impl Engine {
         };
         match (answer.status, kind) {
             (401 | 407, AttackKind::Register | AttackKind::Invite | AttackKind::Other) => {
-                source.challenged(callee.user, kind == AttackKind::Other && is_own(), seen.now);
+                source.challenged(callee.user, kind == AttackKind::Other && is_about_own_user(), seen.now);
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
@@ -378,15 +378,15 @@ impl Engine {
             }
             (403 | 404 | 604, AttackKind::Register)
             | (403 | 404 | 484 | 604, AttackKind::Invite | AttackKind::Options)
-                if kind != AttackKind::Options || !is_own() =>
+                if kind != AttackKind::Options || !is_about_own_user() =>
             {
                 source.refused(callee, is_connected, limits, seen.now);
                 self.statistics.enumerations += 1;
             }
             // Phones watch extensions that were removed, and trunks deliver messages to numbers not
             // in use.
-            (403 | 404 | 604, AttackKind::Other) if asks_for_somebody && !is_known() => {
-                if is_own() {
+            (403 | 404 | 604, AttackKind::Other) if is_addressed_to_user && !is_known() => {
+                if is_about_own_user() {
                     source.answered(callee, limits, seen.now);
                 } else {
                     source.refused(callee, is_connected, limits, seen.now);
@@ -399,7 +399,7 @@ impl Engine {
             (200..=299, AttackKind::Register | AttackKind::Invite) => {
                 return self.accepted(captured, kind, answer.status, findings);
             }
-            (200..=299, AttackKind::Other) if asks_for_somebody => {
+            (200..=299, AttackKind::Other) if is_addressed_to_user => {
                 return self.accepted(captured, kind, answer.status, findings);
             }
             // The callee is busy or declined, so the victim lets this source call.
@@ -412,7 +412,7 @@ impl Engine {
         if kind == AttackKind::Invite {
             self.check_foreign_call(captured, to_user, answer.status, findings);
         } else if matches!(answer.status, 403 | 404 | 604) {
-            self.walk(captured, kind, callee.user, is_own(), findings);
+            self.walk(captured, kind, callee.user, is_about_own_user(), findings);
         }
         if has_enough_to_judge {
             self.judge_requests(captured, kind, findings);

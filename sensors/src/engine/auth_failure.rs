@@ -97,7 +97,7 @@ impl Engine {
             ..
         } = *rejected;
         let mut facts = self.facts(rejected);
-        let may_return = facts.neighbours.port == Port::Idle
+        let may_be_returning_phone = facts.neighbours.port == Port::Idle
             && (ambiguity == Ambiguity::Unsaid || rejected.is_forbidden());
         match self.protected.record_rejection(
             path,
@@ -111,7 +111,7 @@ impl Engine {
             }
             Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
             Some(Exemption::Perhaps) => strength = Strength::Weak,
-            None if may_return && self.protected.spares_return(path, attempt, seen.now) => return,
+            None if may_be_returning_phone && self.protected.spares_return(path, attempt, seen.now) => return,
             // The failure may be a refused call of a phone that is missing from the list of phones.
             None if facts.is_known
                 && facts.neighbours.is_unsure
@@ -370,7 +370,7 @@ impl Engine {
         let limit = self.prepared.policy.limits.unknown_sources;
         let Level::Raised {
             sources,
-            is_first_report: is_news,
+            is_first_report,
         } = self
             .targets
             .failed(path.source, path.victim, limit, seen.now)
@@ -381,7 +381,7 @@ impl Engine {
             count: sources,
             ..self.detection_of(rejected, Rule::DistributedGuessing)
         };
-        if is_news {
+        if is_first_report {
             self.alarm(rejected.flow(), &detection, seen, findings);
         }
         let limit = 1 + if is_in_use { TRIES_OF_OWNERS } else { 1 };

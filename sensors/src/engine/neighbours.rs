@@ -138,7 +138,7 @@ impl Engine {
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         findings: &mut Vec<Finding>,
-        read: impl FnOnce(&mut Self, &CapturedMessage<'_, '_>, &mut Vec<Finding>),
+        handle: impl FnOnce(&mut Self, &CapturedMessage<'_, '_>, &mut Vec<Finding>),
     ) {
         let CapturedMessage { path, mut seen, .. } = *captured;
         if !self.servers.are_neighbours(path.source, path.victim) {
@@ -152,7 +152,7 @@ impl Engine {
         seen.leaves_guest = false;
         self.run_neighbours(seen.now, findings, |engine, findings| {
             engine.run_due_checks(seen.now, findings);
-            read(
+            handle(
                 engine,
                 &CapturedMessage {
                     path,

@@ -314,14 +314,14 @@ impl Engine {
             to_user.is_empty() || (kind == AttackKind::Options && to_user == KEEPALIVE);
         if !is_for_nobody {
             let VictimState {
-                has_responded: is_heard,
+                has_responded,
                 is_down,
                 is_registrar,
             } = victim;
             source.ask(
                 PlainRequest {
                     callee,
-                    is_heard,
+                    is_heard: has_responded,
                     is_down,
                     is_registrar,
                 },

@@ -18,8 +18,8 @@ use crate::transaction::Unanswered;
 
 /// Attempts that are closer together may be those of phones that start at once.
 const APART: Duration = Duration::from_millis(80);
-/// How long attempts less than [`APART`] apart wait for their response: normally, and at a system
-/// that answers no client. At an overloaded system they wait until they expire.
+/// How long attempts that are closer together than that wait for their response: normally, and at a
+/// system that answers no client. At an overloaded system they wait until they expire.
 const WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(8);
 /// Maximum number of attempts that wait. Further ones count when their transaction expires.

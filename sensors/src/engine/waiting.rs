@@ -156,7 +156,8 @@ impl Engine {
         })
     }
 
-    /// Whether a source that was detected as a sweep is monitoring, or may yet show that it is.
+    /// Whether a source that was detected as a sweep is monitoring, or may yet show that it is. In
+    /// that case the detection is queued to be judged later.
     pub(super) fn may_be_monitoring(
         &mut self,
         flow: SourceFlow,

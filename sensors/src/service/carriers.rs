@@ -221,6 +221,7 @@ impl Carriers {
         }
     }
 
+    /// Forgets the failures whose last evidence is not newer than `at`.
     pub(super) fn dismiss(&mut self, at: Timestamp) {
         for carrier in self
             .0

@@ -143,6 +143,8 @@ impl Completeness {
         }
     }
 
+    /// Records a HEP report. If TLS data went unreported for a while before it, phones may have
+    /// been missed, and the wait for them begins again.
     pub(super) fn reported(&mut self, now: Timestamp) {
         self.reported_at = Some(now);
         let unseen = self

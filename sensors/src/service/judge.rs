@@ -25,6 +25,7 @@ const JUDGE_EVERY: Duration = Duration::from_secs(2);
 pub(super) struct Counted(VecDeque<Id>);
 
 impl Counted {
+    /// Remembers a transaction. Returns whether it is new.
     fn is_new(&mut self, id: Id) -> bool {
         let is_new = !self.0.contains(&id);
         if is_new {
@@ -75,6 +76,8 @@ impl System {
             }
             Indicator::Asked(target) => {
                 let is_new = matches!(target.purpose, Purpose::Call { .. })
+                    // The inverted id keeps the request apart from its response, which counts under
+                    // the id itself.
                     && self.counted.is_new(!target.id);
                 self.carriers.asked(&target, is_new, now);
             }
@@ -189,6 +192,7 @@ impl System {
         self.judged_at = now;
     }
 
+    /// Forgets the failures of a part whose last evidence is not newer than `at`.
     pub(super) fn dismiss(&mut self, part: Part, at: Timestamp) {
         match part {
             Part::Responses => self.responses.dismiss(at),

@@ -357,7 +357,7 @@ impl Phones {
             .remove(key..=key, |_, _| true)
             .pop()
             .map(|(_, binding)| binding);
-        let twin = previous
+        let same_device = previous
             .clone()
             .or_else(|| self.twin(record, &grant).cloned());
         let Grant {
@@ -370,7 +370,7 @@ impl Phones {
         } = grant;
         let device = ids::device(record, &user_agent);
         let mut presence = Presence::new(now, connection.map(|port| (port, now)));
-        if let Some(binding) = twin {
+        if let Some(binding) = same_device {
             let since = binding.come_back(&mut self.intermittent, is_missed, now);
             if binding.phone.address.ip() == address.ip() {
                 presence.since = since;

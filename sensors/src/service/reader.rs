@@ -212,11 +212,11 @@ impl Reader {
         self.systems.get_mut(&address)
     }
 
-    /// Reads a message that a followed system has sent. `listens`: it comes from a port for SIP.
+    /// Reads a message that a followed system has sent.
     pub(crate) fn sent(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
-        listens: bool,
+        is_from_sip_port: bool,
         is_known_source: impl Fn() -> bool,
     ) {
         let Some(Followed { activity, .. }) = self.enter(transit.from.ip()) else {
@@ -228,7 +228,7 @@ impl Reader {
             StartLine::Request { method, uri, .. } => self.own_request(transit, method, uri),
             StartLine::Response { status, .. } => {
                 // The host's health checks use UDP, so a UDP port is the most useful one to report.
-                if listens && (transit.origin == Source::Datagram || activity.served_on.is_none()) {
+                if is_from_sip_port && (transit.origin == Source::Datagram || activity.served_on.is_none()) {
                     activity.served_on = Some(transit.from.port());
                 }
                 if let Some(peer) = self.peer(transit.from.ip(), transit.to.ip(), &is_known_source)

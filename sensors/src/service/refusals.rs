@@ -54,6 +54,7 @@ impl Refusals {
         };
     }
 
+    /// Forgets the refusals, unless one is newer than `at`.
     pub(super) fn dismiss(&mut self, at: Timestamp) {
         if self.row.back().is_some_and(|(last, _)| *last <= at) {
             *self = Self::default();

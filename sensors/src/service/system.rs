@@ -199,6 +199,7 @@ impl System {
         fits
     }
 
+    /// Stops missing the offices that this device has left.
     fn has_moved(&mut self, device: Id, now: Timestamp) {
         for former in self.offices.take_former_offices(device) {
             self.phones.leave_out(former, now);

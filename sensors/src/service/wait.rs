@@ -56,6 +56,7 @@ impl Wait {
         self.open = None;
     }
 
+    /// Forgets the unanswered requests, unless one is newer than `at`.
     pub(super) fn dismiss(&mut self, at: Timestamp) {
         if self.asked_at <= at {
             *self = Self::default();

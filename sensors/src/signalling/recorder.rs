@@ -178,6 +178,9 @@ impl Recorder {
         }
     }
 
+    /// Holds back a message of an unknown source, and releases the exchange once the system's
+    /// response decides it. A registration has failed after a refusal, after its second challenge
+    /// if it had credentials, or after its third without.
     fn hold(&mut self, id: HeldKey, message: &Message<'_>, bytes: &[u8], hop: Hop, now: Timestamp) {
         if !hop.is_sent && message.method() != Some(b"ACK") && self.held.get(&id).is_none() {
             self.held.insert(id, Held::default());
@@ -211,6 +214,7 @@ impl Recorder {
         }
     }
 
+    /// Passes the held messages of an exchange on to the host, as far as the budget allows.
     fn release(&mut self, id: HeldKey, now: Timestamp, is_unknown_source: bool) {
         for (hop, bytes) in self
             .held

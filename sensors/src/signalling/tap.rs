@@ -31,12 +31,12 @@ impl Default for Tap {
 }
 
 impl Tap {
-    /// Calls `take` for each datagram or message that this frame completes.
-    pub fn frame(&mut self, frame: &Frame<'_>, take: &mut dyn FnMut(Tapped<'_>)) {
-        self.packet(packet::decode(frame).0, frame.at, take);
+    /// Calls `on_message` for each datagram or message that this frame completes.
+    pub fn frame(&mut self, frame: &Frame<'_>, on_message: &mut dyn FnMut(Tapped<'_>)) {
+        self.packet(packet::decode(frame).0, frame.at, on_message);
     }
 
-    fn packet(&mut self, packet: Packet<'_>, at: Timestamp, take: &mut dyn FnMut(Tapped<'_>)) {
+    fn packet(&mut self, packet: Packet<'_>, at: Timestamp, on_message: &mut dyn FnMut(Tapped<'_>)) {
         let Some((source, destination)) = packet.ends() else {
             return;
         };
@@ -52,7 +52,7 @@ impl Tap {
             }
         };
         if let Packet::Udp(datagram) = packet {
-            take((
+            on_message((
                 hop(
                     datagram.source_port,
                     datagram.destination_port,
@@ -64,7 +64,7 @@ impl Tap {
             self.streams.add(&segment);
             while let Some(item) = self.streams.next_item(&segment.direction()) {
                 if let StreamItem::Message { bytes, .. } = item {
-                    take((
+                    on_message((
                         hop(
                             segment.source_port,
                             segment.destination_port,
@@ -77,7 +77,7 @@ impl Tap {
         } else if let Packet::Fragment(fragment) = packet
             && let Some(whole) = self.fragments.add(&fragment, at)
         {
-            self.packet(packet::decode_whole(&whole).0, at, take);
+            self.packet(packet::decode_whole(&whole).0, at, on_message);
         }
     }
 }

@@ -186,7 +186,7 @@ impl Order {
     }
 }
 
-/// The number after a segment, which may be lower than `next`.
+/// The sequence number after a segment, or `next` if the segment ends before that.
 fn next_of(sequence: u32, length: usize, next: u32) -> u32 {
     let end = sequence.wrapping_add(u32::try_from(length).unwrap_or_default());
     if end.wrapping_sub(next) <= MAX_DISTANCE {

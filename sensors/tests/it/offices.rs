@@ -49,7 +49,7 @@ fn guess(wire: &mut Wire, to: SocketAddrV4, guesses: u16) {
 
 /// The phones that some verdict drops at their system.
 fn cut_off(wire: &Wire, size: u16) -> Vec<u16> {
-    let hits = |phone: SocketAddr| {
+    let is_dropped = |phone: SocketAddr| {
         let drops = wire
             .verdicts
             .iter()
@@ -65,7 +65,7 @@ fn cut_off(wire: &Wire, size: u16) -> Vec<u16> {
             })
     };
     (0..size)
-        .filter(|index| hits(phone("", *index).from.into()))
+        .filter(|index| is_dropped(phone("", *index).from.into()))
         .collect()
 }
 

@@ -24,7 +24,7 @@ type Signed = BTreeMap<(([u8; 32], Hash), Vec<u8>), bool>;
 /// Reads every disk like `palisade log verify`, and compares the seals.
 pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
     let signature_cache = std::cell::RefCell::new(Signed::new());
-    let check = |key: &[u8; 32], hash: &Hash, signature: &[u8]| {
+    let is_signed = |key: &[u8; 32], hash: &Hash, signature: &[u8]| {
         let known = ((*key, *hash), signature.to_vec());
         *signature_cache
             .borrow_mut()
@@ -35,7 +35,7 @@ pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
     for (id, host) in hosts {
         let (disk, data) = host.drive.place();
         let report = disk
-            .without_defects(|| verify::verify(disk, data, &check))
+            .without_defects(|| verify::verify(disk, data, &is_signed))
             .map_err(|error| {
                 Violation::new(
                     Checker::Chapters,

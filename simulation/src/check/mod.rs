@@ -168,7 +168,7 @@ impl Checks {
         self.batches.note(submission);
     }
 
-    /// Checks the answer to a request.
+    /// Records the answer to a request, to be checked at the end.
     pub(crate) fn answered(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
         self.answers.note(submission, outcome);
         self.changes.note(submission, outcome, at);

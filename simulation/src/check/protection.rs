@@ -193,10 +193,10 @@ impl Protection {
             };
             ended(&kernel.allowed, &desired.allowed) || ended(&kernel.denied, &desired.denied)
         };
-        let is_there =
+        let is_in_kernel =
             |address: &IpAddr| kernel.blocked.contains_key(address) || has_ended(address);
         let is_right = kernel.blocked.iter().all(is_desired_block)
-            && desired.blocked.keys().all(is_there)
+            && desired.blocked.keys().all(is_in_kernel)
             && kernel.soft_blocked.iter().all(is_desired_soft_block)
             && kernel.denied.is_subset(&desired.denied);
         ensure(is_right, Checker::Kernel, || {

@@ -101,13 +101,13 @@ impl Checks {
                     .filter(|(name, slot)| is_free(name, slot))
                     .map(|(_, slot)| *slot)
                     .max();
-                let former = self
+                let previous_reset = self
                     .resets
                     .insert(reset.schedule.clone(), reset.after)
                     .unwrap_or(Timestamp::ZERO);
-                let is_far =
-                    newest.is_none_or(|slot| slot.max(former).since(reset.after) > CLOCK_TOLERANCE);
-                holds(is_far, || {
+                let was_clock_far_ahead =
+                    newest.is_none_or(|slot| slot.max(previous_reset).since(reset.after) > CLOCK_TOLERANCE);
+                holds(was_clock_far_ahead, || {
                     format!("a claimed slot is free again: {reset:?}")
                 })?;
                 self.slots.retain(|(name, slot)| !is_free(name, slot));
@@ -146,7 +146,7 @@ impl Checks {
                 .any(|task| task.server() == Some(*server) && task.changes_host())
                 || state
                     .leftovers()
-                    .any(|(left, _)| (left.server, left.place.host) == (*server, *host))
+                    .any(|(leftover, _)| (leftover.server, leftover.place.host) == (*server, *host))
         });
         check_pruned(&points_before, state, &events)?;
         check_owners(state)?;
@@ -233,13 +233,13 @@ impl Checks {
         else {
             return Ok(());
         };
-        let former = if server.place == *to { at } else { to };
+        let former_place = if server.place == *to { at } else { to };
         let writes = |place: &PoolRef| Some(machines.store(place)?.volume(id, &place.pool)?.writes);
-        let former_writes = writes(former);
+        let former_writes = writes(former_place);
         let new_writes = writes(&server.place);
         let runs_on = machines
             .engines
-            .get(&former.host)
+            .get(&former_place.host)
             .is_some_and(|engine| engine.guests.contains_key(&id));
         // A reverted move keeps what the server may have written at its target.
         let leftover = state
@@ -247,7 +247,7 @@ impl Checks {
             .map(|(leftover, _)| leftover)
             .find(|leftover| {
                 leftover.server == id
-                    && leftover.place == *former
+                    && leftover.place == *former_place
                     && matches!(leftover.remains, LeftoverKind::Diverged(..))
             });
         let is_kept = leftover.is_some() && task.is_some_and(|task| task.cause.is_some());
@@ -255,9 +255,9 @@ impl Checks {
             self.to_keep.extend(leftover.cloned().zip(former_writes));
         }
         // A machine that has moved live writes at its target before the log knows.
-        let has_gone_on = task.is_some_and(Task::is_live) && former_writes < new_writes;
+        let has_written_at_target = task.is_some_and(Task::is_live) && former_writes < new_writes;
         holds(
-            (former_writes == new_writes || has_gone_on || is_kept) && !runs_on,
+            (former_writes == new_writes || has_written_at_target || is_kept) && !runs_on,
             || {
                 format!(
                     "a move brings {new_writes:?} of {former_writes:?} writes; its former host runs on: {runs_on}"
@@ -478,7 +478,7 @@ fn check_pruned(
     state: &Compute,
     events: &[&ComputeEvent],
 ) -> Result<(), Violation> {
-    let is_kept = |point: &&RecoveryPoint| {
+    let is_replica_or_backup = |point: &&RecoveryPoint| {
         matches!(
             point.purpose,
             SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)
@@ -486,10 +486,10 @@ fn check_pruned(
     };
     for old in points_before
         .iter()
-        .filter(is_kept)
+        .filter(is_replica_or_backup)
         .filter(|old| state.point(old.server, old.id, &old.place).is_none())
     {
-        let is_cause = |event: &&ComputeEvent| {
+        let removes_its_server = |event: &&ComputeEvent| {
             matches!(event, ComputeEvent::ServerRemoved(removed) if removed.subject.id == old.server
                 && matches!(old.purpose, SnapshotPurpose::Replica(_)))
         };
@@ -497,14 +497,14 @@ fn check_pruned(
         let may_move = matches!(old.purpose, SnapshotPurpose::Replica(_));
         // Another job may replace one that follows the defaults, and a user may switch the defaults
         // off.
-        let is_of_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.plan(schedule).is_some_and(|plan| plan.follows_defaults));
-        let is_off = is_of_defaults
+        let follows_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.plan(schedule).is_some_and(|plan| plan.follows_defaults));
+        let are_copies_off = follows_defaults
             && state
                 .server(old.server)
                 .is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));
         let is_peer = |new: &&RecoveryPoint| {
             (new.purpose == old.purpose && (may_move || new.place == old.place))
-                || (is_of_defaults && matches!(new.purpose, SnapshotPurpose::Replica(_)))
+                || (follows_defaults && matches!(new.purpose, SnapshotPurpose::Replica(_)))
         };
         let is_older = |peer: &RecoveryPoint| {
             points_before
@@ -517,7 +517,7 @@ fn check_pruned(
             .iter()
             .filter(is_peer)
             .any(|peer| !is_older(peer));
-        holds(has_newer || is_off || events.iter().any(is_cause), || {
+        holds(has_newer || are_copies_off || events.iter().any(removes_its_server), || {
             format!("pruned without a newer one: {old:?}")
         })?;
     }

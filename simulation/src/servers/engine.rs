@@ -223,14 +223,14 @@ impl Engine {
                 .iter()
                 .map(|server| (*server, (Duration::ZERO, None))),
         );
-        let renewed = grant
+        let mentioned_servers = grant
             .renewed
             .iter()
             .map(|(server, _)| server)
             .chain(&grant.released)
             .chain(&grant.revoked);
         let old_gates =
-            BTreeMap::from_iter(renewed.filter_map(|server| self.gates.remove_entry(server)));
+            BTreeMap::from_iter(mentioned_servers.filter_map(|server| self.gates.remove_entry(server)));
         for fenced_server in grant
             .fenced
             .iter()
@@ -297,6 +297,7 @@ impl Engine {
         })
     }
 
+    /// Refuses an epoch that is older than the server's highest one, and records a newer one.
     pub(super) fn admit(&mut self, epoch_token: EpochToken) -> Result<(), Problem> {
         self.check_epoch_token(epoch_token, false)
     }
@@ -315,11 +316,11 @@ impl Engine {
         EpochToken { server, epoch }: EpochToken,
         is_wipe: bool,
     ) -> Result<(), Problem> {
-        let known = self.epochs.entry(server).or_default();
-        if (epoch, is_wipe) < *known && self.defect != Some(EngineDefect::NoEpochCheck) {
+        let highest = self.epochs.entry(server).or_default();
+        if (epoch, is_wipe) < *highest && self.defect != Some(EngineDefect::NoEpochCheck) {
             return Err(problem(ProblemCode::Fenced));
         }
-        *known = (epoch, is_wipe);
+        *highest = (epoch, is_wipe);
         Ok(())
     }
 
@@ -475,11 +476,11 @@ impl Engine {
             | EngineRequest::Measure { .. }
             | EngineRequest::MeasureVolume(_) => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Migration(MigrationRequest::Conclude(epoch_token)) => {
-                let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&epoch_token.epoch);
+                let is_of_this_move = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&epoch_token.epoch);
                 return Ok(EngineResponse::Arrived(
                     self.arrived
                         .get(&epoch_token.server)
-                        .filter(is_own)
+                        .filter(is_of_this_move)
                         .map(|_| 1),
                 ));
             }

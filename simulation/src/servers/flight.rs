@@ -109,7 +109,9 @@ impl Site {
         if let Some(engine) = self.engines.get_mut(&host)
             && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= context.now)
         {
-            let _unawaited_answer = engine.finish(&mut self.ceph, &request, context.now);
+            
+            // No process awaits the answer.
+            let _ = engine.finish(&mut self.ceph, &request, context.now);
         }
         let late = self
             .engines

@@ -133,23 +133,23 @@ fn run<'a>(
     let mut cases = 0_u64;
     let mut work_by_kind = BTreeMap::<String, Work>::new();
     for (kind, ready, prefix) in kinds {
-        let mut plain = ready.clone();
-        let id = begin(&mut plain, kind)?;
-        let steps = task(&plain, id)?.steps().to_vec();
+        let mut cluster = ready.clone();
+        let id = begin(&mut cluster, kind)?;
+        let steps = task(&cluster, id)?.steps().to_vec();
         let moments = [Moment::Before, Moment::Middle, Moment::After];
         for (step, moment) in steps
             .iter()
             .flat_map(|step| moments.map(|moment| (*step, moment)))
         {
-            let Some(acting_host) = run_to_moment(&mut plain, id, step, moment)? else {
+            let Some(acting_host) = run_to_moment(&mut cluster, id, step, moment)? else {
                 continue;
             };
-            for interference in interferences(task(&plain, id)?, acting_host) {
+            for interference in interferences(task(&cluster, id)?, acting_host) {
                 cases += 1;
                 if !cases.is_multiple_of(one_in) {
                     continue;
                 }
-                let mut copy = plain.clone();
+                let mut copy = cluster.clone();
                 copy.prng = Prng::new(cases);
                 copy.site.prng = Prng::new(!cases);
                 let work = run_with_interference(&mut copy, id, interference).map_err(
@@ -166,8 +166,8 @@ fn run<'a>(
                     .add(&work);
             }
         }
-        plain.settle()?;
-        let end = &task(&plain, id)?.end;
+        cluster.settle()?;
+        let end = &task(&cluster, id)?.end;
         let is_done = matches!(end, Some((_, TaskOutcome::Completed)));
         ensure(is_done, Checker::Servers, || {
             format!("{prefix}{kind:?} ends with {end:?} without any fault")
@@ -180,8 +180,8 @@ fn run<'a>(
 /// The server has a lease, but does not fail over without a user, since its recovery point is too
 /// old.
 pub(super) fn prepare() -> Result<PlainCluster, Violation> {
-    let mut plain = PlainCluster::new(0, None)?;
-    plain.settle()?;
+    let mut cluster = PlainCluster::new(0, None)?;
+    cluster.settle()?;
     let geo = users::schedule("geo", Destination::Host(STANDBY, 1));
     let commands = [
         ComputeCommand::Create {
@@ -199,19 +199,19 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
         ComputeCommand::Run("backup".to_owned()),
     ];
     for command in users::network().into_iter().chain(commands) {
-        submit(&mut plain, command)?;
-        plain.settle()?;
+        submit(&mut cluster, command)?;
+        cluster.settle()?;
     }
-    let outdated_at = plain.now + Duration::from_secs(70);
-    while plain.now < outdated_at {
-        plain.step()?;
+    let outdated_at = cluster.now + Duration::from_secs(70);
+    while cluster.now < outdated_at {
+        cluster.step()?;
     }
-    plain.settle()?;
-    Ok(plain)
+    cluster.settle()?;
+    Ok(cluster)
 }
 
-pub(super) fn submit(plain: &mut PlainCluster, command: ComputeCommand) -> Result<(), Violation> {
-    let rejection = plain.ask(HOME, command)?;
+pub(super) fn submit(cluster: &mut PlainCluster, command: ComputeCommand) -> Result<(), Violation> {
+    let rejection = cluster.ask(HOME, command)?;
     ensure(rejection.is_none(), Checker::Servers, || {
         format!("a command is refused: {rejection:?}")
     })
@@ -226,26 +226,26 @@ fn task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
 }
 
 pub(super) fn until<T>(
-    plain: &mut PlainCluster,
+    cluster: &mut PlainCluster,
     probe: impl Fn(&PlainCluster) -> Option<T>,
 ) -> Result<T, Violation> {
-    let end = plain.now + SETTLED_WITHIN;
-    while plain.now < end {
-        if let Some(found) = probe(plain) {
+    let end = cluster.now + SETTLED_WITHIN;
+    while cluster.now < end {
+        if let Some(found) = probe(cluster) {
             return Ok(found);
         }
-        plain.step()?;
+        cluster.step()?;
     }
     Err(absent("a moment of the matrix"))
 }
 
-fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
-    let server = plain
+fn begin(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
+    let server = cluster
         .state()
         .named("pbx")
         .ok_or_else(|| absent("the server"))?
         .id;
-    let backup = plain
+    let backup = cluster
         .state()
         .points()
         .find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
@@ -289,35 +289,35 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
             to: Some(VAULT),
         },
         Kind::LiveMove => ComputeCommand::MoveLive {
-            server: machine(plain)?,
+            server: machine(cluster)?,
             to: VAULT,
         },
         Kind::LiveMoveBack => ComputeCommand::MoveLive {
-            server: moved_machine(plain)?,
+            server: moved_machine(cluster)?,
             to: HOME,
         },
         Kind::Failback => {
-            submit(plain, takeover(false))?;
-            until(plain, |plain| {
-                plain.state().open_tasks().next().is_none().then_some(())
+            submit(cluster, takeover(false))?;
+            until(cluster, |cluster| {
+                cluster.state().open_tasks().next().is_none().then_some(())
             })?;
             ComputeCommand::Move { server, to: None }
         }
         Kind::Takeover => takeover(false),
         Kind::TakeoverAfterLease => {
-            plain.inject(HOME, Disruption::CutOff, Duration::from_secs(40));
+            cluster.inject(HOME, Disruption::CutOff, Duration::from_secs(40));
             takeover(false)
         }
         Kind::ForcedTakeover => {
-            plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(30));
-            until(plain, |plain| {
-                (plain.site.model().host_is_active(HOME) == Some(false)).then_some(())
+            cluster.inject(HOME, Disruption::PowerCut, Duration::from_secs(30));
+            until(cluster, |cluster| {
+                (cluster.site.model().host_is_active(HOME) == Some(false)).then_some(())
             })?;
             takeover(true)
         }
         Kind::Failover => {
             let schedule = users::schedule("geo", Destination::Host(STANDBY, 1));
-            plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(40));
+            cluster.inject(HOME, Disruption::PowerCut, Duration::from_secs(40));
             users::replication(schedule, false, FailoverMode::Automatic, None)
         }
         Kind::RestartWhenIdle => ComputeCommand::WhenIdle {
@@ -336,26 +336,26 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
         Kind::Restart => ComputeCommand::Restart(server),
         Kind::Rollback => {
             submit(
-                plain,
+                cluster,
                 ComputeCommand::Snapshot {
                     server,
                     label: name.clone(),
                 },
             )?;
-            ComputeCommand::Rollback(until(plain, |plain| {
-                Some(plain.state().labelled(server, &name)?.id)
+            ComputeCommand::Rollback(until(cluster, |cluster| {
+                Some(cluster.state().labelled(server, &name)?.id)
             })?)
         }
         Kind::ChangePool => ComputeCommand::MoveToPool {
             server,
-            to: other_pool(plain),
+            to: other_pool(cluster),
             idle_seconds: None,
         },
-        Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, server)?),
+        Kind::Replace => ComputeCommand::Rollback(replica_without_base(cluster, server)?),
     };
-    submit(plain, command)?;
-    until(plain, |plain| {
-        plain.state().open_tasks().next().map(|task| task.id)
+    submit(cluster, command)?;
+    until(cluster, |cluster| {
+        cluster.state().open_tasks().next().map(|task| task.id)
     })
 }
 
@@ -379,26 +379,26 @@ fn other_pool(plain: &PlainCluster) -> PoolRef {
 }
 
 /// Gives all hosts a pool of qcow2, and the first a virtual machine.
-fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
-    for engine in plain.site.engines.values_mut() {
+fn machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
+    for engine in cluster.site.engines.values_mut() {
         engine.has_machines = true;
     }
-    let has_pool = |plain: &PlainCluster, host| {
-        plain
+    let has_pool = |cluster: &PlainCluster, host| {
+        cluster
             .state()
             .host(host)
             .is_some_and(|known| known.capabilities.pools.len() > 1)
     };
-    until(plain, |plain| {
+    until(cluster, |cluster| {
         [HOME, STANDBY, VAULT]
             .iter()
-            .all(|host| has_pool(plain, *host))
+            .all(|host| has_pool(cluster, *host))
             .then_some(())
     })?;
-    let pool = is_in_shared_pool(plain).then(|| SHARED.to_owned());
+    let pool = is_in_shared_pool(cluster).then(|| SHARED.to_owned());
     let new = NewServer::named("machine", Source::Image("/disk".to_owned()));
     submit(
-        plain,
+        cluster,
         ComputeCommand::Create {
             server: NewServer {
                 engine: Some(EngineKind::Qemu),
@@ -410,16 +410,16 @@ fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
             setup: None,
         },
     )?;
-    plain.settle()?;
-    plain
+    cluster.settle()?;
+    cluster
         .state()
         .named("machine")
         .map(|server| server.id)
         .ok_or_else(|| absent("the machine"))
 }
 
-fn moved_machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
-    let id = machine(plain)?;
+fn moved_machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
+    let id = machine(cluster)?;
     for command in [
         ComputeCommand::MoveLive {
             server: id,
@@ -427,26 +427,26 @@ fn moved_machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
         },
         ComputeCommand::Run("geo".to_owned()),
     ] {
-        submit(plain, command)?;
-        plain.settle()?;
+        submit(cluster, command)?;
+        cluster.settle()?;
     }
     Ok(id)
 }
 
 /// Makes recovery points until the oldest one is left only on the standby host, and returns that.
 fn replica_without_base(
-    plain: &mut PlainCluster,
+    cluster: &mut PlainCluster,
     server: ServerId,
 ) -> Result<RecoveryPointId, Violation> {
     submit(
-        plain,
+        cluster,
         ComputeCommand::change_schedule(users::schedule("geo", Destination::Host(STANDBY, 3))),
     )?;
     for _ in 0..2 {
-        submit(plain, ComputeCommand::Run("geo".to_owned()))?;
-        plain.settle()?;
+        submit(cluster, ComputeCommand::Run("geo".to_owned()))?;
+        cluster.settle()?;
     }
-    let oldest = plain
+    let oldest = cluster
         .state()
         .points_of(server)
         .iter()
@@ -459,20 +459,20 @@ fn replica_without_base(
 /// Runs the simulation up to a moment of a task's step. Returns the host that carries the step out;
 /// `None`: the leader has ended the step before that moment, or has left it out.
 fn run_to_moment(
-    plain: &mut PlainCluster,
+    cluster: &mut PlainCluster,
     id: TaskId,
     step: Step,
     moment: Moment,
 ) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
-    until(plain, |plain| {
-        let acting_host = plain
+    until(cluster, |cluster| {
+        let acting_host = cluster
             .site
             .shells
             .iter()
             .find(|(_, shell)| shell.moment(&name) == Some(moment));
-        let has_lapsed = plain.state().task(id)?.output_of(step) == Some(&Output::Lapsed);
-        let is_left_out = !plain.state().task(id)?.steps().contains(&step);
+        let has_lapsed = cluster.state().task(id)?.output_of(step) == Some(&Output::Lapsed);
+        let is_left_out = !cluster.state().task(id)?.steps().contains(&step);
         (acting_host.is_some() || has_lapsed || is_left_out)
             .then(|| acting_host.map(|(host, _)| *host))
     })
@@ -497,19 +497,19 @@ fn interferences(task: &Task, acting_host: HostId) -> Vec<Interference> {
 }
 
 fn run_with_interference(
-    plain: &mut PlainCluster,
+    cluster: &mut PlainCluster,
     id: TaskId,
     interference: Interference,
 ) -> Result<Work, Violation> {
     match interference {
         // Some tasks cannot be undone.
-        Interference::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),
+        Interference::Cancel => drop(cluster.ask(VAULT, ComputeCommand::Cancel(id))?),
         Interference::Disruption(host, disruption, absence) => {
-            plain.inject(host, disruption, absence)
+            cluster.inject(host, disruption, absence)
         }
     }
-    plain.settle()?;
-    let is_done = matches!(task(plain, id)?.end, Some((_, TaskOutcome::Completed)));
+    cluster.settle()?;
+    let is_done = matches!(task(cluster, id)?.end, Some((_, TaskOutcome::Completed)));
     let kills = matches!(
         interference,
         Interference::Disruption(
@@ -523,7 +523,7 @@ fn run_with_interference(
         done: is_done.into(),
         undone: (!is_done).into(),
         kills,
-        exempted: plain.site.work().exempted,
+        exempted: cluster.site.work().exempted,
         ..Work::default()
     })
 }

@@ -78,9 +78,9 @@ impl Phones {
     }
 
     fn joins(&self, one: HostId, other: HostId) -> bool {
-        let is_apart =
+        let is_isolated =
             |host| self.has(host, PathFault::Unplugged) || self.has(host, PathFault::Split);
-        one == other || !(is_apart(one) || is_apart(other))
+        one == other || !(is_isolated(one) || is_isolated(other))
     }
 }
 
@@ -187,14 +187,14 @@ impl Site {
             let local_servers = engine.running_fenced_servers();
             let mut actions = Vec::new();
             engine.agent.tick(&local_servers, now, &mut actions);
-            pending_actions.extend(actions.into_iter().map(|act| (*host, act)));
+            pending_actions.extend(actions.into_iter().map(|action| (*host, action)));
         }
         for _ in 0..MAX_FRAMES {
-            let Some((host, act)) = pending_actions.pop_front() else {
+            let Some((host, action)) = pending_actions.pop_front() else {
                 return;
             };
             let gates = self.engines.get_mut(&host).map(|engine| &mut engine.gates);
-            match (act, gates) {
+            match (action, gates) {
                 (AgentAction::Renew(server, at), Some(gates)) => {
                     gates
                         .entry(server)
@@ -302,7 +302,7 @@ impl Site {
                             engine
                                 .hear(network, frame, now)
                                 .into_iter()
-                                .map(|act| (*to, act)),
+                                .map(|action| (*to, action)),
                         );
                     }
                 }
@@ -313,7 +313,7 @@ impl Site {
                 answers
                     .iter()
                     .flat_map(|answer| engine.hear(network, answer, now))
-                    .map(|act| (from, act)),
+                    .map(|action| (from, action)),
             );
         }
         actions

@@ -119,25 +119,25 @@ pub fn run_servers(
     defect: Option<EngineDefect>,
     echo: Option<Echo>,
 ) -> Result<Work, Violation> {
-    let mut plain = PlainCluster::new(seed, defect)?;
+    let mut cluster = PlainCluster::new(seed, defect)?;
     if has_agents(seed) && !seed.is_multiple_of(4) {
-        plain.connect_phones()?;
+        cluster.connect_phones()?;
     }
-    plain.site.phones.has_agents = has_agents(seed);
-    let result = plain.live();
+    cluster.site.phones.has_agents = has_agents(seed);
+    let result = cluster.live();
     if let (Err(_), Some(mut echo)) = (&result, echo) {
-        for line in plain.tail() {
+        for line in cluster.tail() {
             echo(&line);
         }
     }
-    result.map(|()| plain.site.work())
+    result.map(|()| cluster.site.work())
 }
 
 impl PlainCluster {
     pub(super) fn new(seed: u64, defect: Option<EngineDefect>) -> Result<Self, Violation> {
         let mut prng = Prng::new(seed);
         let hosts = first_hosts(3);
-        let mut plain = Self {
+        let mut cluster = Self {
             site: Site::new(prng.fork(), hosts, defect),
             now: Duration::ZERO,
             prng,
@@ -153,15 +153,15 @@ impl PlainCluster {
         for host in hosts {
             let name = Text::new(format!("host-{host}").as_bytes());
             let addresses = vec![address_of(*host)];
-            plain.lead(CommandBody::EnrolHost {
+            cluster.lead(CommandBody::EnrolHost {
                 host: *host,
                 name,
                 addresses,
                 peer: None,
             })?;
         }
-        plain.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
-        Ok(plain)
+        cluster.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
+        Ok(cluster)
     }
 
     /// Makes the network a switch that the administrator manages, and that the hosts probe.
@@ -271,21 +271,21 @@ impl PlainCluster {
         match disruption {
             Disruption::Service => return self.site.kill_service(id, until),
             Disruption::CutOff | Disruption::Unplugged | Disruption::CutFromLog => {
-                let longer =
+                let extend_if =
                     |end: Duration, applies: bool| if applies { end.max(until) } else { end };
-                host.apart_until = longer(host.apart_until, disruption != Disruption::CutFromLog);
+                host.apart_until = extend_if(host.apart_until, disruption != Disruption::CutFromLog);
                 host.unplugged_until =
-                    longer(host.unplugged_until, disruption == Disruption::Unplugged);
+                    extend_if(host.unplugged_until, disruption == Disruption::Unplugged);
                 return host.cut_until = host.cut_until.max(until);
             }
             Disruption::Pause => return host.down_until = host.down_until.max(until),
             Disruption::Stop | Disruption::ShutDown => {
                 host.absence = Some(absence);
-                let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
+                let long_absence = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
                 return self.site.stop_in_order(
                     id,
                     if disruption == Disruption::Stop {
-                        long
+                        long_absence
                     } else {
                         LeaseAbsence::ShutDown
                     },

@@ -369,7 +369,7 @@ fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> Checked {
 }
 
 fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fixture) -> Checked {
-    let known = fixture.plain.state().leases_of(HOME);
+    let leases = fixture.plain.state().leases_of(HOME);
     fixture.inject(HOME, Disruption::ShutDown, 5);
     fixture.expect_after(30, Some(HOME))?;
     fixture.until(|plain| {
@@ -381,14 +381,14 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fix
     })?;
     fixture.pass(1)?;
     fixture.inject(HOME, Disruption::CutOff, 30);
-    let late = Report::LeasePolicy {
-        replaces_since: known.since,
+    let late_report = Report::LeasePolicy {
+        replaces_since: leases.since,
         policy: LeasePolicy {
             absence: Some(LeaseAbsence::ShutDown),
-            ..known.policy
+            ..leases.policy
         },
     };
-    fixture.ask(ComputeCommand::Report(late))?;
+    fixture.ask(ComputeCommand::Report(late_report))?;
     fixture.take_over(STANDBY)?;
     fixture.plain.settle()?;
     fixture.settle(ComputeCommand::Move {
@@ -452,15 +452,15 @@ fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture
         fixture.pass(10)?;
         fixture.set_failover_mode(after, None)?;
         for _ in 0..12 {
-            let mut cut = Fixture {
+            let mut cut_fixture = Fixture {
                 plain: fixture.plain.clone(),
                 pbx: fixture.pbx,
             };
-            cut.inject(HOME, Disruption::CutOff, 50);
-            cut.pass(25)?;
-            cut.take_over(STANDBY)?;
-            cut.pass(15)?;
-            cut.plain.settle()?;
+            cut_fixture.inject(HOME, Disruption::CutOff, 50);
+            cut_fixture.pass(25)?;
+            cut_fixture.take_over(STANDBY)?;
+            cut_fixture.pass(15)?;
+            cut_fixture.plain.settle()?;
             fixture.plain.step()?;
         }
     }
@@ -495,10 +495,10 @@ fn an_old_point_needs_a_person(fixture: &mut Fixture) -> Checked {
 
 fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     let other = fixture.create("other", Some(HOME))?;
-    let first = fixture.pbx.max(other);
-    let last = fixture.pbx.min(other);
+    let high_priority = fixture.pbx.max(other);
+    let low_priority = fixture.pbx.min(other);
     fixture.ask(ComputeCommand::Change {
-        server: first,
+        server: high_priority,
         change: ServerChange::default(),
         options: vec![ServerOption::Priority(5)],
     })?;
@@ -517,7 +517,7 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     fixture.settle(ComputeCommand::Run("geo".to_owned()))?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.pass(40)?;
-    let hosts = [first, last].map(|server| serving_host(&fixture.plain, server));
+    let hosts = [high_priority, low_priority].map(|server| serving_host(&fixture.plain, server));
     expect(
         hosts == [Some(STANDBY), None],
         "only the server with the priority has failed over",

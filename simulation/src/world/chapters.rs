@@ -64,10 +64,10 @@ impl World {
             return;
         };
         let process_id = host.process_id();
-        let fetches = host.chapter_worker.fetches_from().is_some();
+        let is_fetching = host.chapter_worker.fetches_from().is_some();
         let after = self
             .prng
-            .up_to(if fetches { FETCH_WITHIN } else { WORK_WITHIN });
+            .up_to(if is_fetching { FETCH_WITHIN } else { WORK_WITHIN });
         self.schedule(after, Event::ChapterWorkerFinishes(id, process_id));
     }
 
@@ -120,11 +120,11 @@ impl World {
 
     pub(super) fn chapter_worker_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         self.meet(id);
-        let has_chore = self
+        let has_housekeeping = self
             .hosts
             .get(&id)
             .is_some_and(|host| host.chapter_worker.has_housekeeping());
-        let mut others = if has_chore {
+        let mut others = if has_housekeeping {
             self.others(id)
         } else {
             Others::default()

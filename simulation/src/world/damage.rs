@@ -189,14 +189,14 @@ impl World {
     /// Makes all disks readable, and restarts the processes whose disks were known to be damaged,
     /// as an administrator would.
     pub(super) fn replace_disks(&mut self) {
-        let mut bad = Vec::new();
+        let mut damaged_hosts = Vec::new();
         for (id, host) in &self.hosts {
             host.drive.place().0.read_again();
             if host.is_spoiled {
-                bad.push(*id);
+                damaged_hosts.push(*id);
             }
         }
-        for id in bad {
+        for id in damaged_hosts {
             self.crash(id, End::Killed, RESTART_DELAY);
         }
     }

@@ -168,7 +168,7 @@ impl World {
         if self.administrator.given_up.is_empty() {
             return Vec::new();
         }
-        let is_ghost = |row: &&HostRow| {
+        let has_no_machine = |row: &&HostRow| {
             let was_refused = row
                 .token
                 .is_some_and(|token| self.administrator.given_up.contains(&token));
@@ -180,7 +180,7 @@ impl World {
             views
                 .hosts
                 .rows()
-                .filter(is_ghost)
+                .filter(has_no_machine)
                 .map(|row| row.host)
                 .collect()
         };

@@ -360,7 +360,7 @@ impl World {
 
     /// The unfinished work of a host.
     fn unsettled(&self, host: &Host, node: &Node) -> impl Iterator<Item = &'static str> {
-        let is_right = |id: &HostId| {
+        let has_right_activity = |id: &HostId| {
             let is_lost = self
                 .hosts
                 .get(id)
@@ -378,7 +378,7 @@ impl World {
             ("lags", node.applied().get() == self.checks.entries()),
             (
                 "takes a host for inactive",
-                self.members.iter().all(is_right),
+                self.members.iter().all(has_right_activity),
             ),
             ("has other voters", Quorum::of(node).is_right()),
             ("has not written that a block ended", !(leads && is_late)),

@@ -208,9 +208,9 @@ impl AcmeClient {
     ) -> anyhow::Result<Order> {
         let account = self.account(account_key).await.map_err(explain)?;
         let identifiers = Vec::from_iter(names.iter().cloned().map(Identifier::Dns));
-        let plain = || NewOrder::new(&identifiers);
+        let new_order = || NewOrder::new(&identifiers);
         let replacing = match former.and_then(renewal::identifier) {
-            Some(former) => Some(account.new_order(&plain().replaces(former)).await),
+            Some(former) => Some(account.new_order(&new_order().replaces(former)).await),
             None => None,
         };
         let mut order = match replacing {
@@ -225,7 +225,7 @@ impl AcmeClient {
             Some(Ok(order)) => order,
             // The CA has no renewal information (ARI), or knows the former certificate under
             // another account or as already replaced.
-            Some(Err(_)) | None => account.new_order(&plain()).await.map_err(explain)?,
+            Some(Err(_)) | None => account.new_order(&new_order()).await.map_err(explain)?,
         };
         ensure!(
             order.state().authorizations.len() <= names.len(),

@@ -49,6 +49,7 @@ pub fn is_own(address: IpAddr) -> bool {
         IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
     };
+    // Any port will do; 9 is the discard service.
     let source = UdpSocket::bind((unspecified, 0)).and_then(|socket| {
         socket.connect((address, 9))?;
         socket.local_addr()

@@ -164,10 +164,10 @@ fn form(
             client_email,
             private_key,
         } => {
-            let issued = now.since(Timestamp::ZERO).as_secs();
+            let issued_at = now.since(Timestamp::ZERO).as_secs();
             let claims = json!({
                 "iss": client_email, "sub": mailbox, "scope": GOOGLE_SCOPE, "aud": oauth.token_url,
-                "iat": issued, "exp": issued + ASSERTION_SECONDS,
+                "iat": issued_at, "exp": issued_at + ASSERTION_SECONDS,
             });
             let grant = "urn:ietf:params:oauth:grant-type:jwt-bearer".to_owned();
             vec![

@@ -112,7 +112,7 @@ impl Fetcher {
     async fn converse<'a>(
         &self,
         mail: &OutgoingMail<'_>,
-        greeting_time: Duration,
+        greeting_timeout: Duration,
         dialogue: &'a mut Vec<String>,
     ) -> Result<Session<'a>, Undelivered> {
         let server = mail.server;
@@ -138,7 +138,7 @@ impl Fetcher {
         if server.encryption == Encryption::Tls {
             session = self.secure(session, server).await?;
         }
-        let silent = || {
+        let no_greeting_error = || {
             let advice = if server.encryption == Encryption::Tls {
                 ""
             } else {
@@ -146,24 +146,24 @@ impl Fetcher {
             };
             Undelivered::by_server(format!(
                 "the server sends no greeting in {} s{advice}",
-                greeting_time.as_secs()
+                greeting_timeout.as_secs()
             ))
         };
         accepted(
-            timeout(greeting_time, session.read_reply())
+            timeout(greeting_timeout, session.read_reply())
                 .await
-                .map_err(|_| silent())??,
+                .map_err(|_| no_greeting_error())??,
         )?;
-        let mut offers = session.greet(&hello).await?;
+        let mut server_info = session.greet(&hello).await?;
         if server.encryption == Encryption::Starttls {
-            if !offers.supports_feature(Extension::StartTls) {
+            if !server_info.supports_feature(Extension::StartTls) {
                 return Err(Undelivered::by_server(
                     "the server offers no STARTTLS, so nothing was sent to it",
                 ));
             }
             accepted(session.send_command(Starttls).await?)?;
             session = self.secure(session, server).await?;
-            offers = session.greet(&hello).await?;
+            server_info = session.greet(&hello).await?;
         }
         if let Some(password) = mail.password.clone() {
             let is_private_peer =
@@ -175,12 +175,12 @@ impl Fetcher {
             }
             let credentials = Credentials::new(server.user.clone(), password);
             match server.oauth {
-                Some(_) => session.sign_in_with_token(&offers, credentials).await?,
-                None => session.sign_in(&offers, credentials).await?,
+                Some(_) => session.sign_in_with_token(&server_info, credentials).await?,
+                None => session.sign_in(&server_info, credentials).await?,
             }
         }
         let needs_utf8 = !server.from.is_ascii() || !mail.to.is_ascii();
-        if needs_utf8 && !offers.supports_feature(Extension::SmtpUtfEight) {
+        if needs_utf8 && !server_info.supports_feature(Extension::SmtpUtfEight) {
             return Err(Undelivered::permanent(
                 "the server takes only addresses of ASCII letters",
             ));
@@ -276,10 +276,10 @@ impl Session<'_> {
     /// exchange after an empty line.
     async fn sign_in_with_token(
         &mut self,
-        offers: &ServerInfo,
+        server_info: &ServerInfo,
         credentials: Credentials,
     ) -> Result<(), Undelivered> {
-        if !offers.supports_auth_mechanism(Mechanism::Xoauth2) {
+        if !server_info.supports_auth_mechanism(Mechanism::Xoauth2) {
             return Err(Undelivered::by_server(
                 "the server offers no sign-in with OAuth 2 (XOAUTH2) here",
             ));
@@ -293,6 +293,7 @@ impl Session<'_> {
             )
             .await?;
         if answer.has_code(334) {
+            // 334 is a challenge, which here explains a refusal.
             answer = self.send(b"\r\n", String::new()).await?;
         }
         if answer.has_code(334) {
@@ -305,10 +306,10 @@ impl Session<'_> {
 
     async fn sign_in(
         &mut self,
-        offers: &ServerInfo,
+        server_info: &ServerInfo,
         credentials: Credentials,
     ) -> Result<(), Undelivered> {
-        let mechanism = offers
+        let mechanism = server_info
             .get_auth_mechanism(&[Mechanism::Plain, Mechanism::Login])
             .ok_or_else(|| {
                 Undelivered::by_server(
@@ -345,15 +346,15 @@ impl Session<'_> {
         to: Address,
         body: &[u8],
     ) -> Result<(), Undelivered> {
-        let for_this_mail = |answer: Response| {
+        let check_reply = |answer: Response| {
             let setback = refusal::scope(answer.code().into(), &reply_text(&answer));
             accepted(answer)
                 .map(drop)
                 .map_err(|refused| Undelivered { setback, ..refused })
         };
-        for_this_mail(self.send_command(Rcpt::new(to, Vec::new())).await?)?;
-        for_this_mail(self.send_command(Data).await?)?;
-        for_this_mail(
+        check_reply(self.send_command(Rcpt::new(to, Vec::new())).await?)?;
+        check_reply(self.send_command(Data).await?)?;
+        check_reply(
             self.send(
                 &dot_stuffed(body),
                 format!("(the mail, {} bytes)", body.len()),

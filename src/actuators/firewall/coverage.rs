@@ -99,14 +99,14 @@ impl Coverage {
                 || (layout.is_everywhere() && link.master.is_none() && link.kind != Kind::Loopback)
         };
         let chosen: Vec<&Link> = links.iter().filter(is_chosen).collect();
-        let ports = |bridge: &Link| {
+        let ports_of = |bridge: &Link| {
             let number = (bridge.kind == Kind::Bridge).then_some(bridge.number);
             links.iter().filter(move |link| {
                 link.master.is_some() && link.master == number && !is_probe(link)
             })
         };
         let routing = routing_devices(layout, links);
-        let is_inner = |link: &Link| {
+        let is_on_tunnelled_bridge = |link: &Link| {
             chosen.iter().any(|other_link| {
                 other_link.is_tunnelled
                     && [Some(link.number), link.master].contains(&Some(other_link.number))
@@ -114,18 +114,18 @@ impl Coverage {
         };
         let mut ranked: Vec<(bool, &str, &Link)> = chosen
             .iter()
-            .flat_map(|link| std::iter::once(*link).chain(ports(link)))
+            .flat_map(|link| std::iter::once(*link).chain(ports_of(link)))
             .chain(routing.iter().copied())
             .map(|link| {
                 (
-                    is_inner(link)
+                    is_on_tunnelled_bridge(link)
                         || !(is_named(link) || link.is_uplink() || link.kind == Kind::Bridge),
                     link,
                 )
             })
-            .map(|(is_last, link)| (is_last, link.name.as_str(), link))
+            .map(|(has_low_priority, link)| (has_low_priority, link.name.as_str(), link))
             .collect();
-        ranked.sort_by_key(|(is_last, name, _)| (*is_last, *name));
+        ranked.sort_by_key(|(has_low_priority, name, _)| (*has_low_priority, *name));
         ranked.dedup_by_key(|(_, name, _)| *name);
         let mut hooked: BTreeMap<u32, DeviceName> = BTreeMap::new();
         let mut left_out = Vec::new();
@@ -139,15 +139,15 @@ impl Coverage {
         }
         let hooked_name = |link: &Link| hooked.get(&link.number).cloned();
         let is_repeat = |link: &&Link| match link.kind {
-            Kind::Bridge => ports(link).any(|port| hooked.contains_key(&port.number)),
+            Kind::Bridge => ports_of(link).any(|port| hooked.contains_key(&port.number)),
             Kind::Vlan => link.lower.is_some_and(|lower| hooked.contains_key(&lower)),
             Kind::Loopback | Kind::Uplink | Kind::Other => false,
         };
-        let fast = chosen
+        let fast_path_links = chosen
             .iter()
             .filter(|link| !link.is_tunnelled)
             .flat_map(|link| {
-                let uplinks: Vec<&Link> = ports(link).filter(|port| port.is_uplink()).collect();
+                let uplinks: Vec<&Link> = ports_of(link).filter(|port| port.is_uplink()).collect();
                 if uplinks.is_empty() {
                     vec![*link]
                 } else {
@@ -157,7 +157,7 @@ impl Coverage {
         let covered = chosen.iter().filter_map(|link| {
             Some(Covered {
                 device: hooked_name(link)?,
-                ports: sorted(ports(link).filter_map(hooked_name)),
+                ports: sorted(ports_of(link).filter_map(hooked_name)),
             })
         });
         let routing = routing.iter().filter_map(|link| {
@@ -172,7 +172,7 @@ impl Coverage {
         let exists = |name: &DeviceName| links.iter().any(|link| link.name == name.get());
         Self {
             repeats: sorted(links.iter().filter(is_repeat).filter_map(hooked_name)),
-            fast: sorted(fast.filter_map(hooked_name)),
+            fast: sorted(fast_path_links.filter_map(hooked_name)),
             inner: sorted(
                 inner
                     .filter_map(|link| DeviceName::try_new(&link.name).ok())

@@ -101,12 +101,12 @@ pub(super) fn hash(rules: &[String]) -> String {
 fn list_rules(customer: &CustomerRules) -> Vec<String> {
     let [denied4, denied6, ..] = COUNTERS;
     let of_family = |(family, counter): (Family, &str)| {
-        let source = protocol(family);
+        let protocol_name = protocol(family);
         let passing = elements(customer.passing().map(|range| (range, "")), family);
         let denied = elements(customer.denied.iter().map(|range| (*range, "")), family);
         [
-            passing.map(|passing| format!("{source} saddr {passing} accept")),
-            denied.map(|denied| format!("{source} saddr {denied} counter name \"{counter}\" drop")),
+            passing.map(|passing| format!("{protocol_name} saddr {passing} accept")),
+            denied.map(|denied| format!("{protocol_name} saddr {denied} counter name \"{counter}\" drop")),
         ]
     };
     [(Family::V4, denied4), (Family::V6, denied6)]

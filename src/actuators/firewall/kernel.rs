@@ -164,13 +164,13 @@ impl Kernel {
         now: Timestamp,
     ) -> Result<Applied, FirewallError> {
         self.wake_for(changes)?;
-        let networks = self.update_lists(changes);
+        let changed_families = self.update_lists(changes);
         let mut batch = Batch::default();
         for change in changes {
             self.plan(*change, now, &mut batch);
         }
         let mut edits = Vec::new();
-        for family in networks {
+        for family in changed_families {
             self.plan_networks(family, &mut edits)?;
         }
         let mut refused = batch.refused;
@@ -552,6 +552,7 @@ impl Kernel {
         }
     }
 
+    /// Plans an element with a timeout, unless its address always passes or its time is over.
     fn plan_timed(
         &self,
         list: List,
@@ -657,13 +658,13 @@ impl Kernel {
         now: Timestamp,
     ) -> BTreeMap<Single, Option<Duration>> {
         let mut wanted: BTreeMap<Single, Option<Duration>> = BTreeMap::new();
-        let none = BTreeMap::new();
-        let (timed, local) = match set.list {
+        let empty = BTreeMap::new();
+        let (timed, decided_locally) = match set.list {
             List::AllowedNets
             | List::DeniedNets
             | List::Countries
             | List::PortBlocks
-            | List::Probe => (&none, &none),
+            | List::Probe => (&empty, &empty),
             List::Pairs | List::SoftPairs | List::PairPorts => {
                 return self.wanted_pairs(set, &desired.pairs, now);
             }
@@ -671,7 +672,7 @@ impl Kernel {
                 return at_systems::wanted(set, &desired.at_systems, now);
             }
             List::Flooded => return transient::flooded(set.family, &desired.flooded, now),
-            List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => (&none, &none),
+            List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => (&empty, &empty),
             List::PartlyBlocked => return self.wanted_partly_blocked(set.family, desired, now),
             List::Denied => {
                 let denied = self.lists.denied_addresses(set.family);
@@ -679,10 +680,10 @@ impl Kernel {
                     .map(|address| (Single::new(address, 0), None))
                     .collect();
             }
-            List::Blocked => (&desired.blocked, &none),
-            List::Soft => (&desired.soft_blocked, &none),
+            List::Blocked => (&desired.blocked, &empty),
+            List::Soft => (&desired.soft_blocked, &empty),
             List::Provisional => (&desired.provisional, &self.provisional),
-            List::Home => (&none, &self.home),
+            List::Home => (&empty, &self.home),
         };
         let no_ports = BTreeMap::new();
         let ports = if set.list == List::PortBlocks {
@@ -695,7 +696,7 @@ impl Kernel {
             .map(|((address, port), until)| (address, *port, until));
         let timed = timed
             .iter()
-            .chain(local)
+            .chain(decided_locally)
             .map(|(address, until)| (address, 0, until));
         for (address, port, until) in timed.chain(ports) {
             let address = address.to_canonical();
@@ -774,7 +775,7 @@ fn plan_ranges(
     Ok(())
 }
 
-/// Whether an edit was noted.
+/// Whether an edit was added to the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Granted {
     Yes,

@@ -103,16 +103,16 @@ pub fn devices() -> io::Result<Vec<Device>> {
 /// The devices that show the packets of this one. A VLAN device takes its frames before the bridge
 /// of its NIC does, so that bridge is not among them.
 fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
-    let find = |number: Option<u32>| {
+    let link_with_index = |number: Option<u32>| {
         number.and_then(|number| links.iter().find(|other| other.number == number))
     };
     // A VRF or Open vSwitch is a master, too, but a capture on it lacks the frames of its ports.
     let master = |port: &&Link| {
-        find(port.master).filter(|master| matches!(master.kind, Kind::Bridge | Kind::Uplink))
+        link_with_index(port.master).filter(|master| matches!(master.kind, Kind::Bridge | Kind::Uplink))
     };
     let lower = |upper: &&Link| {
         if upper.kind == Kind::Vlan {
-            find(upper.lower)
+            link_with_index(upper.lower)
         } else {
             None
         }
@@ -134,9 +134,9 @@ fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
             .filter(|port| port.master == Some(bridge.number) && port.is_uplink())
             .map(below);
         let first = nics.next().unwrap_or_default();
-        found.extend(nics.fold(first, |mut shared, other| {
-            shared.retain(|nic| other.contains(nic));
-            shared
+        found.extend(nics.fold(first, |mut common, other| {
+            common.retain(|nic| other.contains(nic));
+            common
         }));
     }
     found.sort_by_key(|device| device.number);

@@ -141,7 +141,7 @@ impl Mirror {
             let elements = inspect::singles(netlink, table_ref, set)?;
             let ends = elements
                 .into_iter()
-                .map(|(single, left)| (single, end_after(left, now)));
+                .map(|(single, remaining)| (single, end_after(remaining, now)));
             self.singles.insert(set, ends.collect());
         }
         Ok(())

@@ -134,7 +134,7 @@ impl Netlink {
         let Some(last) = steps.len().checked_sub(1) else {
             return Ok(Reply::Committed);
         };
-        let first = self.begin_batch();
+        let first_sequence = self.begin_batch();
         for (index, step) in steps.iter().enumerate() {
             let answer = if index == last {
                 Answer::Acknowledge
@@ -148,7 +148,7 @@ impl Netlink {
             Err(NetlinkError::Send(error)) if error.raw_os_error() == Some(errno::TOO_LONG) => {
                 Ok(Reply::Overflow)
             }
-            sent => sent.and_then(|()| self.read_transaction_reply(first, steps.len())),
+            sent => sent.and_then(|()| self.read_transaction_reply(first_sequence, steps.len())),
         }
     }
 
@@ -162,22 +162,22 @@ impl Netlink {
         if steps.is_empty() {
             return Ok(Reply::Committed);
         }
-        let first = self.begin_batch();
+        let first_sequence = self.begin_batch();
         for (set, step, addresses) in steps {
             let sequence = self.next_sequence();
             self.request
                 .addresses(table_ref, *set, *step, addresses, sequence);
         }
         self.end_batch()?;
-        self.read_transaction_reply(first, steps.len())
+        self.read_transaction_reply(first_sequence, steps.len())
     }
 
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>) -> Result<(), NetlinkError> {
-        let first = self.begin_batch();
+        let first_sequence = self.begin_batch();
         let sequence = self.next_sequence();
         self.request.delete_table(table_ref, sequence);
         self.end_batch()?;
-        match self.read_transaction_reply(first, 1)? {
+        match self.read_transaction_reply(first_sequence, 1)? {
             Reply::Committed => Ok(()),
             Reply::Refused(reasons) => Err(reasons
                 .first()

@@ -174,7 +174,7 @@ fn element(attributes: Attributes<'_>, set: SetId) -> Option<InstalledElement> {
     } else {
         Side::Closing
     };
-    let left = attributes
+    let remaining = attributes
         .long(attribute::ELEMENT_EXPIRATION)
         .or_else(|| attributes.long(attribute::ELEMENT_TIMEOUT))
         .map(Duration::from_millis);
@@ -182,7 +182,7 @@ fn element(attributes: Attributes<'_>, set: SetId) -> Option<InstalledElement> {
         end: RangeEnd { at, side },
         port,
         to,
-        left,
+        left: remaining,
     })
 }
 

@@ -93,7 +93,7 @@ pub(super) struct Rule {
 pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     let sip_ports = ports(&layout.traffic().sip_ports);
     let block_ports = ports(&layout.traffic().block_ports);
-    let at_systems = ports(&layout.traffic().system_ports);
+    let system_ports = ports(&layout.traffic().system_ports);
     let is_awake = |list: List| layout.awake().contains(&list);
     let is_on = |meter: &Meter| match meter.meter_kind {
         MeterKind::Tftp => layout.traffic().rate_limited.tftp,
@@ -115,7 +115,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
             rules.extend(pass_other_ports(layout.traffic()));
         }
         rules.extend(
-            rule(*set, &sip_ports, &block_ports).or_else(|| rule_at_systems(*set, &at_systems)),
+            rule(*set, &sip_ports, &block_ports).or_else(|| rule_at_systems(*set, &system_ports)),
         );
         if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional)
         {
@@ -196,14 +196,14 @@ fn rule(set: SetId, sip_ports: &str, block_ports: &str) -> Option<Rule> {
         // Before connection tracking, a later fragment has no port, so no block of a port matches
         // it.
         List::PortBlocks => {
-            let source = format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
-            drop_rule(name, &source, sip_ports)
+            let condition = format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
+            drop_rule(name, &condition, sip_ports)
         }
         List::Soft => drop_rule(name, &format!("{protocol} saddr @{name}"), sip_ports),
         // A server's trunks need its name server, which may be a server of another customer.
         List::Pairs => {
-            let source = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS}");
-            drop_rule(name, &source, block_ports)
+            let condition = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS}");
+            drop_rule(name, &condition, block_ports)
         }
         List::SoftPairs => drop_rule(name, &format!("{pair} @{name}"), sip_ports),
         List::PairPorts => drop_rule(
@@ -235,7 +235,7 @@ fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
     let name = set.name();
     let protocol = protocol(set.family);
     let phone = format!("{protocol} saddr . {protocol} daddr . th sport");
-    let source = if set.list == List::AroundPhones {
+    let condition = if set.list == List::AroundPhones {
         let prefix_mask = if set.family == Family::V6 {
             " & ffff:ffff:ffff:ffff::"
         } else {
@@ -246,21 +246,21 @@ fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
     } else {
         (set.list == List::SystemPorts).then(|| format!("{phone} @{name}"))?
     };
-    (!ports.is_empty()).then(|| drop_rule(name, &source, ports))
+    (!ports.is_empty()).then(|| drop_rule(name, &condition, ports))
 }
 
 /// Drops what matches and goes to one of these ports, or to any port if none is named.
-fn drop_rule(name: &str, source: &str, ports: &str) -> Rule {
+fn drop_rule(name: &str, condition: &str, ports: &str) -> Rule {
     if ports.is_empty() {
         return Rule {
             comment: format!("drop {name}"),
-            statement: format!("{source} counter name \"{name}\" drop"),
+            statement: format!("{condition} counter name \"{name}\" drop"),
         };
     }
     Rule {
         comment: format!("drop {name} to {}", abbreviated(ports)),
         statement: format!(
-            "{source} meta l4proto {{ tcp, udp }} th dport {{ {ports} }} counter name \"{name}\" drop"
+            "{condition} meta l4proto {{ tcp, udp }} th dport {{ {ports} }} counter name \"{name}\" drop"
         ),
     }
 }
@@ -283,7 +283,7 @@ fn limit(meter: Meter, sip_ports: &str) -> Rule {
         MeterKind::Dns => (DNS, "20/second burst 100 packets"),
         MeterKind::UnknownSources => return limit_unknown_sources(meter, sip_ports),
     };
-    let network = match (meter.meter_kind, meter.family) {
+    let network_mask = match (meter.meter_kind, meter.family) {
         (MeterKind::Tftp | MeterKind::UnknownSources, Family::V4) => "",
         (MeterKind::Dns, Family::V4) => " & 255.255.255.240",
         (MeterKind::Tftp | MeterKind::UnknownSources, Family::V6) => " & ffff:ffff:ffff:ffff::",
@@ -292,14 +292,14 @@ fn limit(meter: Meter, sip_ports: &str) -> Rule {
     // Phones of an office that start together ask for hundreds of files: those that registered
     // lately are not limited.
     let home = SetId::new(List::Home, meter.family).name();
-    let (source, spared) = match meter.meter_kind {
+    let (comment_suffix, home_exemption) = match meter.meter_kind {
         MeterKind::Tftp => (" outside home", format!("{protocol} saddr != @{home} ")),
         MeterKind::Dns | MeterKind::UnknownSources => ("", String::new()),
     };
     Rule {
-        comment: format!("limit {name} to {rate}{source}"),
+        comment: format!("limit {name} to {rate}{comment_suffix}"),
         statement: format!(
-            "{protocol} version {version} udp dport {port} {spared}update @{name} {{ {protocol} saddr{network} limit rate over {rate} }} counter name \"{name}\" drop",
+            "{protocol} version {version} udp dport {port} {home_exemption}update @{name} {{ {protocol} saddr{network_mask} limit rate over {rate} }} counter name \"{name}\" drop",
             version = match meter.family {
                 Family::V4 => 4,
                 Family::V6 => 6,
@@ -509,11 +509,11 @@ impl Script {
         self.line(format_args!(
             "add chain {chain} {{ type filter hook egress{devices} priority {priority}; policy accept; }}"
         ));
-        let at_systems = ports(&layout.traffic().system_ports);
+        let system_ports = ports(&layout.traffic().system_ports);
         for list in [List::AllowedNets, List::SystemPorts, List::AroundPhones] {
             let set = SetId::new(list, Family::V4);
             if let Some(Rule { comment, statement }) =
-                rule(set, "", "").or_else(|| rule_at_systems(set, &at_systems))
+                rule(set, "", "").or_else(|| rule_at_systems(set, &system_ports))
             {
                 self.line(format_args!(
                     "add rule {chain} {statement} comment \"{comment}\""

@@ -125,7 +125,7 @@ fn settle_chunk(
 ) -> Result<(), TransactionError> {
     let mut forms: Vec<Form> = edits.iter().map(|edit| first_form(edit.want)).collect();
     for _ in 0..MAX_ROUNDS {
-        let (steps, owners) = steps(edits, &forms);
+        let (steps, edit_indexes) = steps(edits, &forms);
         match netlink.transact(table_ref, &steps)? {
             Reply::Committed => {
                 outcomes.extend(forms.iter().map(|form| outcome(*form)));
@@ -133,10 +133,10 @@ fn settle_chunk(
             }
             Reply::Refused(reasons) => {
                 for (step, errno_value) in reasons {
-                    let Some(&owner) = owners.get(step) else {
+                    let Some(&edit_index) = edit_indexes.get(step) else {
                         continue;
                     };
-                    let (Some(edit), Some(form)) = (edits.get(owner), forms.get_mut(owner)) else {
+                    let (Some(edit), Some(form)) = (edits.get(edit_index), forms.get_mut(edit_index)) else {
                         continue;
                     };
                     *form = next_form(edit.set, *form, errno_value)?;
@@ -207,8 +207,8 @@ fn refused(set: SetId, errno_value: i32) -> TransactionError {
 /// The steps of all edits, and to which edit each of them belongs.
 fn steps(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
     let mut steps = Vec::with_capacity(edits.len());
-    let mut owners = Vec::with_capacity(edits.len());
-    for (owner, (edit, form)) in edits.iter().zip(forms).enumerate() {
+    let mut edit_indexes = Vec::with_capacity(edits.len());
+    for (edit_index, (edit, form)) in edits.iter().zip(forms).enumerate() {
         let Edit {
             set,
             range,
@@ -221,9 +221,9 @@ fn steps(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
                 .flatten()
                 .map(|step| ElementStep { set, range, step }),
         );
-        owners.resize(steps.len(), owner);
+        edit_indexes.resize(steps.len(), edit_index);
     }
-    (steps, owners)
+    (steps, edit_indexes)
 }
 
 /// The steps of one edit. A set of ranges is always known exactly, so nothing in it is touched.

@@ -79,7 +79,7 @@ impl Program {
             });
         }
         // Before Linux 5.11, maps count as locked memory. A failure to raise that limit is ignored.
-        let _raised = setrlimit(
+        let _ = setrlimit(
             Resource::Memlock,
             Rlimit {
                 current: None,

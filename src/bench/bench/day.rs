@@ -102,17 +102,17 @@ pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
     };
     cluster.set_up(servers, 0)?;
     cluster.cut()?;
-    let set_up = std::mem::take(&mut cluster.log);
-    let mut failure = Ok(());
+    let set_up_entries = std::mem::take(&mut cluster.log);
+    let mut result = Ok(());
     let mut written = 0;
     let days = (0..rounds).map_while(|round| {
         cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
-        failure = cluster.live(round);
+        result = cluster.live(round);
         written += cluster.log.len();
-        failure.is_ok().then(|| std::mem::take(&mut cluster.log))
+        result.is_ok().then(|| std::mem::take(&mut cluster.log))
     });
-    let configuration = seed::write_host(&age.data, set_up.into_iter().chain(days.flatten()))?;
-    failure?;
+    let configuration = seed::write_host(&age.data, set_up_entries.into_iter().chain(days.flatten()))?;
+    result?;
     let entries_of_the_day = written / usize::try_from(age.days)?;
     output::merge(&Written {
         servers,

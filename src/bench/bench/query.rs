@@ -84,31 +84,31 @@ fn measure_queries(views: &ReadModels) {
     let days = |days: u64| all().within(Some(END.before(Duration::from_secs(days * 86_400))), None);
     let names = names();
     let search = |text: &str| all().matching(text, &names).unwrap_or_else(|_| all());
-    let page = |name, filter: AttackFilter, number: usize| {
-        let page = Page {
+    let measure_page = |name, filter: AttackFilter, number: usize| {
+        let measure_page = Page {
             skip: (number - 1) * PER_PAGE,
             take: PER_PAGE,
         };
         ask(name, log, move |log| {
-            log.find(&filter, AttackOrder::Newest, page).len()
+            log.find(&filter, AttackOrder::Newest, measure_page).len()
         });
     };
-    page("newest-page", all(), 1);
-    page("page-1000", all(), 1_000);
-    page("page-of-a-rare-type", search("type:DNS"), 1);
-    page("search-common-agent", search("ua:scanner"), 1);
-    page("search-no-match", search("nobody-says-this"), 1);
-    page("search-network", search("from:45.0.0.0/8"), 1);
+    measure_page("newest-page", all(), 1);
+    measure_page("page-1000", all(), 1_000);
+    measure_page("page-of-a-rare-type", search("type:DNS"), 1);
+    measure_page("search-common-agent", search("ua:scanner"), 1);
+    measure_page("search-no-match", search("nobody-says-this"), 1);
+    measure_page("search-network", search("from:45.0.0.0/8"), 1);
     // This includes the time for turning ten thousand names into addresses.
     ask("search-customer", log, |log| {
-        let page = Page {
+        let measure_page = Page {
             skip: 0,
             take: PER_PAGE,
         };
         log.find(
             &search("customer:\"customer 100\""),
             AttackOrder::Newest,
-            page,
+            measure_page,
         )
         .len()
     });
@@ -116,7 +116,7 @@ fn measure_queries(views: &ReadModels) {
         Some(END.before(Duration::from_secs(30 * 86_400))),
         Some(END.before(Duration::from_secs(10 * 86_400))),
     );
-    page(
+    measure_page(
         "search-in-a-range-of-a-type",
         search("type:OPTIONS scanner").within(range.0, range.1),
         1,

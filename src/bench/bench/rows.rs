@@ -180,8 +180,8 @@ impl Random {
         reason = "it is between zero and the limit"
     )]
     fn skewed(&mut self, limit: u32) -> u32 {
-        let even = f64::from((self.next() >> 32) as u32) / f64::from(u32::MAX);
-        let skewed = (f64::from(limit) + 1.0).powf(even * even) - 1.0;
+        let uniform = f64::from((self.next() >> 32) as u32) / f64::from(u32::MAX);
+        let skewed = (f64::from(limit) + 1.0).powf(uniform * uniform) - 1.0;
         (skewed as u32).min(limit - 1)
     }
 

@@ -131,6 +131,7 @@ impl Crowd {
     /// What the sensor remembers only for seconds is sent last.
     fn send_all_traffic(&mut self, divisor: u32) {
         let source_count = |capacity: u32| (capacity + SURPLUS) / divisor;
+        // Each number below is the capacity of the table that this traffic fills.
         for number in 0..source_count(8_192) {
             self.guess_blindly(number);
         }

@@ -54,7 +54,7 @@ impl Outage {
         let waited = self.since.elapsed();
         let delay = self.delay.as_secs();
         let is_due = is_enter_pressed() || self.delay <= waited;
-        let (phase, news) = match self.phase {
+        let (phase, line) = match self.phase {
             Phase::Copying if would_fail_over(hosts) => (
                 Phase::Ready,
                 format!(
@@ -94,7 +94,7 @@ impl Outage {
         };
         self.phase = phase;
         self.since = now;
-        Ok(Some(news))
+        Ok(Some(line))
     }
 }
 

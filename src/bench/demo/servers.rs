@@ -183,7 +183,8 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
     Ok(())
 }
 
-/// Runs a command on a host. `line` is split at spaces, and `last` follows all options.
+/// Runs a command on a host. `line` is split at spaces, and `trailing_arguments` follow all
+/// options.
 fn run(
     hosts: &Hosts<'_>,
     host: usize,
@@ -235,13 +236,13 @@ pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
             .iter()
             .find(|server| server.name == customer.server())?;
         let phones = traffic.stats(customer).registered;
-        let count = if phones == customer.phones {
+        let share = if phones == customer.phones {
             "all"
         } else {
             "not all"
         };
         Some(format!(
-            "{name} is {state} on {}, {count} {} phones are registered",
+            "{name} is {state} on {}, {share} {} phones are registered",
             host.name, customer.phones
         ))
     };

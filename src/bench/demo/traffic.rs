@@ -150,20 +150,20 @@ fn start_attacker(
     topology: &Topology,
     server: Option<SocketAddr>,
     order: u32,
-    number: u8,
+    last_byte: u8,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
     let targets: Vec<SocketAddr> = server
         .into_iter()
         .chain((1..=HOSTS).map(|host| topology.registrar(host)))
         .collect();
-    let source = topology.source(number);
+    let source = topology.source(last_byte);
     let stop = stop.clone();
     topology.spawn(DemoNamespace::Attacker, move || {
         let mut pause = ATTACKER_START_GAP * order;
         while !stop.wait(pause) {
             for target in &targets {
-                report(attack(number, source, *target, &targets, &stop));
+                report(attack(last_byte, source, *target, &targets, &stop));
             }
             pause = RETURN_AFTER;
         }
@@ -171,7 +171,7 @@ fn start_attacker(
 }
 
 fn attack(
-    number: u8,
+    last_byte: u8,
     source: IpAddr,
     target: SocketAddr,
     targets: &[SocketAddr],
@@ -187,9 +187,9 @@ fn attack(
         first: 1_000,
         digits: 4,
     };
-    match number {
+    match last_byte {
         66 | 67 => {
-            let tool = if number == 66 {
+            let tool = if last_byte == 66 {
                 Tool::Svcrack
             } else {
                 Tool::Fpbx

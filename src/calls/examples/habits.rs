@@ -53,10 +53,10 @@ impl System {
     }
 
     fn telephone(&mut self, second: u64, now: Timestamp) {
-        let iteration = second / 300;
+        let call_number = second / 300;
         let number = format!(
-            "{}{iteration:04}",
-            if iteration.is_multiple_of(3) {
+            "{}{call_number:04}",
+            if call_number.is_multiple_of(3) {
                 "0090532555"
             } else {
                 "040555"

@@ -149,28 +149,28 @@ impl Ledger {
         span: Span,
     ) -> Option<LegIndex> {
         let (from, until) = span;
-        let (near, far) = if is_inbound {
+        let (system_end, peer_end) = if is_inbound {
             (id.destination, id.source)
         } else {
             (id.source, id.destination)
         };
         let fitting = ports
-            .get(&near.port())?
+            .get(&system_end.port())?
             .iter()
             .take(MAX_LEGS_OF_A_PORT)
             .filter_map(|leg_index| {
                 let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
                 let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
                 // With direct media, SDP names a peer, whose last packets still come to the system.
-                let is_named = leg.own.addresses.contains(&near) && !addresses.contains(&far.ip());
+                let is_named = leg.own.addresses.contains(&system_end) && !addresses.contains(&peer_end.ip());
                 // A phone that has missed or refused the BYE goes on with its stream.
-                let fits = (addresses.contains(&near.ip()) || is_named)
+                let fits = (addresses.contains(&system_end.ip()) || is_named)
                     && leg.hop.at <= until.after(SLACK)
                     && (is_in_time || leg.leg_audio.streams.iter().any(|known| known.id == *id));
                 fits.then(|| {
                     (
                         (is_in_time, leg.hop.at <= until),
-                        leg.far.addresses.contains(&far),
+                        leg.far.addresses.contains(&peer_end),
                         leg.answered.is_some(),
                         *leg_index,
                     )

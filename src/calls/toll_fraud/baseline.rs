@@ -184,7 +184,7 @@ impl BaselineLearner {
         }
         self.compared_at = now;
         let old_peak = load_from_log(self.known.peak);
-        let is_due = now.since(self.known.at) >= RENEWAL;
+        let is_renewal_due = now.since(self.known.at) >= RENEWAL;
         let is_usual = |toll: &Toll, (first, last): &(Timestamp, Timestamp)| {
             !self.is_new(*toll) || last.since(*first) >= USUAL_MIN_GAP
         };
@@ -207,10 +207,10 @@ impl BaselineLearner {
             .zip(old_peak)
             .zip(LIMITS)
             .any(|((amount, old_peak), base)| old_peak + old_peak / 4 + base / 2 < amount);
-        let is_faded = is_due && (old_peak != [0; 5] || !self.called.is_empty());
-        if has_grown || is_faded || usual.keys().any(|toll| self.is_new(*toll)) {
+        let should_fade = is_renewal_due && (old_peak != [0; 5] || !self.called.is_empty());
+        if has_grown || should_fade || usual.keys().any(|toll| self.is_new(*toll)) {
             let mut peak = old_peak.map(|amount| {
-                if is_due {
+                if is_renewal_due {
                     amount - amount.div_ceil(4)
                 } else {
                     amount

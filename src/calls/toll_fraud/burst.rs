@@ -21,11 +21,11 @@ pub(super) fn wider_stop(
         is_home_only: false,
         ..policy.closed()
     };
-    let new = calls
+    let to_new_destinations = calls
         .iter()
         .copied()
         .filter(|call| baseline.is_new(call.charge.toll));
-    let (stopped, passing): (Vec<_>, Vec<_>) = new.partition(|call| closed.has(call.charge.toll));
+    let (stopped, passing): (Vec<_>, Vec<_>) = to_new_destinations.partition(|call| closed.has(call.charge.toll));
     let mut stop = policy.stop.clone().unwrap_or_default();
     let mut calls_to_close = stopped;
     if let Some(span) =
@@ -100,9 +100,9 @@ fn burst_among<'a>(calls: &[&'a TollCall], span: Duration, now: Timestamp) -> Ve
         return Vec::new();
     };
     let began = repeated.and_then(|call| first_call(call));
-    let is_of_thief = |call: &&TollCall| {
+    let is_of_attacker = |call: &&TollCall| {
         let has_same_origin = call.origin.address.ip() == leading.origin.address.ip();
         call.charge.toll == leading.charge.toll || (has_same_origin && began <= first_call(call))
     };
-    recent.iter().copied().filter(is_of_thief).collect()
+    recent.iter().copied().filter(is_of_attacker).collect()
 }

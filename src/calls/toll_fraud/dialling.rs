@@ -181,6 +181,8 @@ impl Reader {
         }
     }
 
+    /// Counts a number behind a guessed prefix. Returns whether enough numbers now confirm the
+    /// prefix.
     fn count_prefix_guess(&mut self, prefix: &str, dialled: &str) -> bool {
         if self.guesses.len() >= MAX_GUESSES {
             self.guesses.clear();

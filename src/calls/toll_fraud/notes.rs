@@ -63,10 +63,10 @@ impl TollFraudDetector {
         } else {
             "none is in progress"
         };
-        let is_news = reported.last_note.1 != state || reported.last_note.0 < calls.len();
+        let has_changed = reported.last_note.1 != state || reported.last_note.0 < calls.len();
         let is_reminder_due =
             self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
-        let is_due = reported.pause <= now.since(reported.at) && (is_news || is_reminder_due);
+        let is_due = reported.pause <= now.since(reported.at) && (has_changed || is_reminder_due);
         // The effect of a new stop is reported quickly again.
         let is_stop_new = policy.closed().has_any()
             && reported.last_note.1 == IN_PROGRESS_TEXT

@@ -71,13 +71,13 @@ impl Endpoint {
             .then(|| trust::authorities(ca))
             .transpose()
             .map_err(Failure::Usage)?;
-        let unknown = || format!("find the address of {}", name.to_str());
+        let resolve_context = || format!("find the address of {}", name.to_str());
         let addresses = (name.to_str().as_ref(), port)
             .to_socket_addrs()
-            .with_context(unknown)?;
+            .with_context(resolve_context)?;
         let mut addresses = addresses.filter(|address| !is_plain || is_loopback(address.ip()));
         Ok(Self {
-            address: addresses.next().with_context(unknown)?,
+            address: addresses.next().with_context(resolve_context)?,
             others: addresses.collect(),
             url: format!("{}://{authority}", if is_plain { "http" } else { "https" }),
             authority,

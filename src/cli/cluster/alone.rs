@@ -54,10 +54,10 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
         .enable_all()
         .build()
         .map_err(anyhow::Error::from)?;
-    let ask = |is_trial| {
+    let request_start = |is_dry_run| {
         let request = EngineRequest::Alone(AloneRequest::Run {
             with_copies: *all,
-            is_trial,
+            is_trial: is_dry_run,
         });
         match runtime.block_on(client.execute(request)) {
             Ok(EngineResponse::Alone(mut results)) => {
@@ -70,7 +70,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             Err(problem) => Err(anyhow!("{}", problem.detail)),
         }
     };
-    let mut planned = ask(true)?;
+    let mut planned = request_start(true)?;
     for _ in 0..QUORUM_WAIT_SECONDS {
         if planned.iter().all(|result| {
             result
@@ -81,7 +81,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             break;
         }
         std::thread::sleep(Duration::from_secs(1));
-        planned = ask(true)?;
+        planned = request_start(true)?;
     }
     let names = Vec::from_iter(
         planned
@@ -101,7 +101,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
     let results = if names.is_empty() {
         planned
     } else {
-        ask(false)?
+        request_start(false)?
     };
     output::set("servers", &Vec::from_iter(results.iter().map(as_json)));
     for result in &results {

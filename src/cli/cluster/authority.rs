@@ -67,9 +67,9 @@ fn list(host: &Host) -> Result<(), Failure> {
             names(&cluster, Some(authority))
         );
     }
-    let silent = names(&cluster, None);
-    if silent != "none" {
-        println!("not known yet: {silent}");
+    let unreported_hosts = names(&cluster, None);
+    if unreported_hosts != "none" {
+        println!("not known yet: {unreported_hosts}");
     }
     Ok(())
 }

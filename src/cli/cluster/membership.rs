@@ -347,20 +347,20 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
     // This request fails for a caller who may remove hosts but not list their servers.
-    let ties = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers"))
+    let losses = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers"))
         .map(|servers| servers.ties);
-    let ties = String::from_iter(
-        ties.iter()
+    let losses = String::from_iter(
+        losses.iter()
             .flatten()
             .map(|tie| format!("  {}\n", plain(&tie.detail))),
     );
     if !arguments.confirm && io::stdin().is_terminal() {
-        confirm_removal(&arguments.host, &id, &ties)?;
+        confirm_removal(&arguments.host, &id, &losses)?;
     }
     requests::send_empty::<IgnoredAny>(&arguments.host, "DELETE", &format!("/hosts/{id}"))?;
     println!("host {id} is removed; its id is never used again");
-    if !ties.is_empty() {
-        println!("with it the cluster has lost:\n{}", ties.trim_end());
+    if !losses.is_empty() {
+        println!("with it the cluster has lost:\n{}", losses.trim_end());
     }
     println!(
         "Before you stop another host, wait until `palisade cluster status` shows an odd number of hosts with a vote \
@@ -369,15 +369,15 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     Ok(())
 }
 
-fn confirm_removal(host: &Host, id: &str, ties: &str) -> Result<(), Failure> {
+fn confirm_removal(host: &Host, id: &str, losses: &str) -> Result<(), Failure> {
     let cluster: Cluster = requests::get(host, "/cluster")?;
     let row = cluster.hosts.iter().find(|row| row.id == id);
     let cells = row.map(|row| [row.name.as_str(), row.role.as_str(), row.status.as_str()]);
     let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(plain);
-    let lost = if ties.is_empty() {
+    let lost = if losses.is_empty() {
         String::new()
     } else {
-        format!("With it the cluster loses:\n{ties}")
+        format!("With it the cluster loses:\n{losses}")
     };
     eprint!(
         "Host {id} is {name} ({role}, {status}). Removing it cannot be undone: the machine would have to join as a new host.\n\

@@ -135,13 +135,13 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
             Err(failure) => return Err(failure),
         }
     }
-    let settle = |holding: &&Holding| {
+    let wait_and_print = |holding: &&Holding| {
         display::wait_until_settled(host, &holding.id).map(|server| {
             println!("{}", display::format_location(&server));
             super::forwards::print_lost(server.lost.as_ref());
         })
     };
-    let mut failures = Vec::from_iter(started.iter().filter_map(|holding| settle(holding).err()));
+    let mut failures = Vec::from_iter(started.iter().filter_map(|holding| wait_and_print(holding).err()));
     if !left_out.is_empty() {
         for command in &missing_networks(&left_out) {
             println!("{command}");

@@ -253,8 +253,8 @@ impl Backup {
         )
     }
 
-    /// Resolves the argument to a backup's id. For a server's name, `note` is called with a text
-    /// that says which backup was chosen.
+    /// Resolves the argument to a backup's id. For a server's name, `print_note` is called with a
+    /// text that says which backup was chosen.
     fn find(&self, is_for_restore: bool, print_note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
         let server_backups: Vec<Point> =

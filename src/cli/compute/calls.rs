@@ -542,12 +542,12 @@ pub(super) fn toll_fraud_rows(server: &Server) -> Vec<(&'static str, String)> {
     }
     // A host of version 0.3.0 reports none of these fields.
     if *toll_fraud != TollFraudProtection::default() && !server.nics.is_empty() {
-        let gap = toll_fraud
+        let unprotected_reason = toll_fraud
             .detail
             .as_ref()
             .map(|detail| format!("would not be stopped: {detail}"));
         let stopped = "would be stopped on UDP trunks, and on others if the guest has a trunk hook";
-        rows.push(("toll fraud", gap.unwrap_or_else(|| stopped.to_owned())));
+        rows.push(("toll fraud", unprotected_reason.unwrap_or_else(|| stopped.to_owned())));
     }
     if !toll_fraud.stopped.is_empty() {
         let others = if toll_fraud.stops_new {

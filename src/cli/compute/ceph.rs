@@ -50,14 +50,14 @@ impl CephFiles {
     /// Builds a request with the contents of the files.
     pub(super) fn form(&self) -> Result<PostPool, Failure> {
         let read = |path: &PathBuf| {
-            let flaw = match config::text_file::read(path) {
+            let reason = match config::text_file::read(path) {
                 Ok(text) if text.len() <= MAX_FILE_BYTES => return Ok(text),
                 Ok(_) => {
                     "it has more than 24 KiB; leave out what this user does not need".to_owned()
                 }
                 Err(error) => error.to_string(),
             };
-            Err(Failure::Usage(format!("read {}: {flaw}", path.display())))
+            Err(Failure::Usage(format!("read {}: {reason}", path.display())))
         };
         if let Some(keyring) = &self.keyring {
             crate::secret::warn_if_readable_by_others(keyring);

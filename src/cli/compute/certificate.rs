@@ -26,8 +26,9 @@ use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Host, output, secret};
 
-/// The interval and the number of polls of an order: ten minutes in all.
-const POLLS: (Duration, usize) = (Duration::from_millis(500), 1_200);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often an order is polled: ten minutes in all.
+const MAX_POLLS: usize = 1_200;
 
 const TABLE: Table<Certificate, 6> = Table {
     headings: ["NAMES", "FOR", "STATE", "EXPIRES", "NEXT ORDER", "PROBLEM"],
@@ -252,12 +253,12 @@ fn wait_for_order(
     use CertificateState as State;
     let poll = || get::<Received<Certificate>>(host, &resource_path("certificates", name));
     let mut certificate = poll()?;
-    for _ in 0..POLLS.1 {
+    for _ in 0..MAX_POLLS {
         if *no_wait || !matches!(certificate.state, State::Ordering | State::Installing) {
             break;
         }
         show_status_line(&format!("{name}: {}", certificate.state));
-        std::thread::sleep(POLLS.0);
+        std::thread::sleep(POLL_INTERVAL);
         certificate = poll()?;
     }
     clear_status_line();

@@ -258,8 +258,8 @@ fn pack(real_path: &Path, named_path: &Path, out: impl Write) -> io::Result<()> 
     archive.follow_symlinks(false);
     archive.sparse(false);
     match fs::metadata(real_path)? {
-        kind if kind.is_dir() => archive.append_dir_all(name, real_path)?,
-        kind if kind.is_file() => archive.append_path_with_name(real_path, name)?,
+        metadata if metadata.is_dir() => archive.append_dir_all(name, real_path)?,
+        metadata if metadata.is_file() => archive.append_path_with_name(real_path, name)?,
         _ => {
             return Err(io::Error::other(
                 "it is no file and no folder; give its data as - on standard input",

@@ -91,7 +91,7 @@ pub struct CustomerScope {
 }
 
 impl CustomerScope {
-    /// The customer, if one is named.
+    /// A client that asks `host` about the customer, if `--customer` was given.
     pub fn at<'a>(&'a self, host: &'a Host) -> Option<CustomerClient<'a>> {
         self.customer
             .as_deref()

@@ -261,6 +261,7 @@ fn waiting_path(name: &str, verb: &str) -> String {
     )
 }
 
+/// Fails if any of the customer's servers has not reached `wanted_state` yet.
 fn require_settled(changed: &CustomerChanged, wanted_state: &str) -> Result<(), Failure> {
     if changed.pending.is_empty() {
         return Ok(());

@@ -136,13 +136,13 @@ pub(super) fn delete_server(
     Ok(())
 }
 
-/// Erases a deleted server. Fails with `no_live_one` if there is no deleted server of that name
+/// Erases a deleted server. Fails with `not_found` if there is no deleted server of that name
 /// either.
 fn purge_server(
     host: &Host,
     name_or_id: &str,
     is_sure: bool,
-    no_live_one: Failure,
+    not_found: Failure,
 ) -> Result<(), Failure> {
     let deleted_servers: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
     let by_id = || {
@@ -155,7 +155,7 @@ fn purge_server(
             .iter()
             .find(|server| server.name == name_or_id)
             .or_else(by_id)
-            .ok_or(no_live_one)?
+            .ok_or(not_found)?
             .name,
     );
     confirm(
@@ -190,19 +190,19 @@ pub(super) fn undelete_server(
     Ok(())
 }
 
-/// Erases a removed customer. Fails with `no_live_one` if there is no removed customer of that name
+/// Erases a removed customer. Fails with `not_found` if there is no removed customer of that name
 /// either.
 pub(super) fn purge_customer(
     host: &Host,
     name_or_id: &str,
     is_sure: bool,
-    no_live_one: Failure,
+    not_found: Failure,
 ) -> Result<(), Failure> {
     let removed_customers: Vec<RemovedCustomer> = all_pages(host, "/removed-partitions", "")?;
     let removed = removed_customers
         .iter()
         .find(|customer| customer.name == name_or_id || customer.id == name_or_id)
-        .ok_or(no_live_one)?;
+        .ok_or(not_found)?;
     let name = plain(&removed.name);
     confirm(
         &format!("This erases the data and the backups of the removed customer {name}, for good."),

@@ -568,7 +568,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
             .concat()
             .join(",")
         {
-            none if none.is_empty() => {
+            job_names if job_names.is_empty() => {
                 println!(
                     "no job replicates it or backs it up; it takes the place of its original in jobs once \
                      that is deleted"

@@ -169,7 +169,7 @@ fn follow(
             .map(|server| server.server.clone()),
     );
     let mut printed_phones = printed_moves.clone();
-    let mut notes = PrintedWaits::default();
+    let mut printed_waits = PrintedWaits::default();
     let start = Instant::now();
     let mut moved_at = None;
     poll(host, path, |current: &HostServers| {
@@ -210,7 +210,7 @@ fn follow(
         for (server, deadline) in waiting_for_calls(current)
             .filter_map(|server| Some((server, current.deadline.as_ref()?)))
         {
-            notes.print_once(
+            printed_waits.print_once(
                 &server.server,
                 &format_wait(&format_calls(&plain(&server.name), server.calls), deadline),
             );

@@ -58,6 +58,8 @@ pub(super) fn run(
     )
 }
 
+/// Runs `exec` in the server, connected to this program's input and output. An empty command opens
+/// the console.
 pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
     let terminal = (io::stdin().is_terminal() && io::stdout().is_terminal()).then(terminal_size);
     let exec = Exec { terminal, ..exec };

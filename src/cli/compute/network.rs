@@ -477,6 +477,7 @@ fn print_reach(network: &ServerNetwork) {
     }
 }
 
+/// Says whether and how an address stays reachable when its server moves to another host.
 fn print_following(network: &ServerNetwork) {
     let name = plain(&network.name);
     if let Some(hook) = &network.on_move {

@@ -180,19 +180,19 @@ fn backups_text(
     }
 }
 
-fn restore_tests_text(BackupReadiness { proofs, .. }: &BackupReadiness) -> String {
-    let proven = Vec::from_iter(
-        proofs
+fn restore_tests_text(BackupReadiness { proofs: restore_tests, .. }: &BackupReadiness) -> String {
+    let passed = Vec::from_iter(
+        restore_tests
             .iter()
             .filter_map(|proof| Some((proof.proven_at.as_ref()?, &proof.name))),
     );
-    match proven.iter().min_by_key(|(at, _)| &at.0) {
-        _ if proofs.is_empty() => String::new(),
+    match passed.iter().min_by_key(|(at, _)| &at.0) {
+        _ if restore_tests.is_empty() => String::new(),
         None => "no backup has had a restore test yet".to_owned(),
         Some((at, name)) => format!(
             "{} of {}; longest ago {}, at {}",
-            proven.len(),
-            proofs.len(),
+            passed.len(),
+            restore_tests.len(),
             plain(name),
             format_time(at)
         ),

@@ -840,7 +840,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
         crate::requests::edit(host, &read_path, "PATCH", &path, |present| {
             settings_form(set, present)
         })?;
-    let is_for_engine = [
+    let affects_engine = [
         changes.memory.is_some(),
         changes.cpus.is_some(),
         changes.time_zone.is_some(),
@@ -849,7 +849,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
     ]
     .contains(&true);
     let mut follow_up_notes = String::new();
-    if is_for_engine || *limits != Limits::default() || !changes.disallow_address.is_empty() {
+    if affects_engine || *limits != Limits::default() || !changes.disallow_address.is_empty() {
         let (server, is_applied) = display::wait_until_changes_applied(host, name)?;
         if !is_applied && !server.settled {
             display::wait_until_settled(host, name)?;

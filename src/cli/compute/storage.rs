@@ -420,7 +420,7 @@ pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
 /// and otherwise directly. Returns the capabilities that the service reports.
 pub(crate) fn ensure_engine_service_runs(
     Config {
-        data,
+        data: data_folder,
         engines: engines_folder,
         ..
     }: &Config,
@@ -444,9 +444,9 @@ pub(crate) fn ensure_engine_service_runs(
             return Err(anyhow!("{unit} does not start; see `journalctl -u {unit}`").into());
         }
     } else {
-        let owner = data
+        let owner = data_folder
             .metadata()
-            .with_context(|| format!("read {} (has the host run yet?)", data.display()))?
+            .with_context(|| format!("read {} (has the host run yet?)", data_folder.display()))?
             .uid();
         let program = std::env::current_exe().context("find this program")?;
         engines::spawn(&program, &client, owner).context("start the engine service")?;

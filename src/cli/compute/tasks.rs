@@ -339,12 +339,12 @@ impl Status {
     }
 }
 
-/// Polls `path` until `waiting` returns `None`, and returns that response. Meanwhile, a terminal
-/// shows the status from `waiting`.
+/// Polls `path` until `status_while_waiting` returns `None`, and returns that response. Meanwhile,
+/// a terminal shows the returned status.
 pub(super) fn poll<T: DeserializeOwned>(
     host: &Host,
     path: &str,
-    mut waiting: impl FnMut(&T) -> Option<Status>,
+    mut status_while_waiting: impl FnMut(&T) -> Option<Status>,
 ) -> Result<T, Failure> {
     let mut pause = POLL_INTERVAL_RANGE.0;
     let mut failed_polls = 0;
@@ -354,7 +354,7 @@ pub(super) fn poll<T: DeserializeOwned>(
             Ok(answer) => {
                 // Do not retry if the answer cannot be parsed.
                 let answer = T::deserialize(answer).context("read the host's answer")?;
-                match waiting(&answer) {
+                match status_while_waiting(&answer) {
                     Some(Status {
                         copy: Some((label, extent)),
                         ..
@@ -383,10 +383,10 @@ pub(super) fn poll<T: DeserializeOwned>(
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
 pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failure> {
-    let mut notes = PrintedWaits::default();
+    let mut printed_waits = PrintedWaits::default();
     let status_while_waiting = |task: &Task| {
         if let Some(wait) = &format_long_wait(task) {
-            notes.print_once(&task.id, wait);
+            printed_waits.print_once(&task.id, wait);
         }
         (task.state == TaskState::Running)
             .then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
@@ -409,11 +409,11 @@ fn update_started(task: &Task) {
         state: &'a TaskState,
         problem: Option<&'a ServerProblem>,
     }
-    let mut is_started = false;
+    let mut is_task_of_result = false;
     output::update(|result| {
-        is_started = Started::deserialize(&*result).is_ok_and(|started| started.task == task.id)
+        is_task_of_result = Started::deserialize(&*result).is_ok_and(|started| started.task == task.id)
     });
-    if is_started {
+    if is_task_of_result {
         output::merge(&Ended {
             state: &task.state,
             problem: task.problem.as_ref(),

@@ -91,10 +91,10 @@ pub(super) fn follow(
             plain(&server.detail)
         );
     }
-    let should_run = skipped
+    let refused_servers = skipped
         .iter()
         .filter(|server| server.code != SkippedServer::SWITCHED_OFF);
-    let mut failed = Vec::from_iter(should_run.map(|server| plain(&server.name)));
+    let mut failed = Vec::from_iter(refused_servers.map(|server| plain(&server.name)));
     if wait.no_wait {
         for task in &*tasks {
             let wait = tasks::format_long_wait(task)
@@ -136,7 +136,7 @@ fn start(
 ) -> Result<HostTasksStarted, Failure> {
     let request = || send::<HostTasksStarted>(host, "POST", path, form);
     let mut started = request()?;
-    let mut notes = PrintedWaits::default();
+    let mut printed_waits = PrintedWaits::default();
     for _ in 0..repeats {
         let Some(refused_server) = started
             .skipped
@@ -147,7 +147,7 @@ fn start(
         };
         let cause = plain(refused_server.detail.split("; ").next().unwrap_or_default());
         let seconds = (FAILBACK_PAUSE * repeats).as_secs();
-        notes.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
+        printed_waits.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
         std::thread::sleep(FAILBACK_PAUSE);
         let HostTasksStarted { mut tasks, skipped } = request()?;
         // Skip known tasks, since each answer lists a running move again.
@@ -160,7 +160,7 @@ fn start(
 
 /// Waits until all tasks have ended, and replaces each with its final state.
 fn wait_for_all(host: &Host, awaited_tasks: &mut [Task]) -> Result<(), Failure> {
-    let mut notes = PrintedWaits::default();
+    let mut printed_waits = PrintedWaits::default();
     let mut fatal_failure = None;
     poll(host, TASK_LIST, |page: &List<Task>| {
         for task in awaited_tasks
@@ -178,7 +178,7 @@ fn wait_for_all(host: &Host, awaited_tasks: &mut [Task]) -> Result<(), Failure> 
                 Err(failure) => fatal_failure = Some(failure),
             }
             if let Some(wait) = tasks::format_long_wait(task) {
-                notes.print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
+                printed_waits.print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
             }
         }
         if fatal_failure.is_some() {

@@ -99,7 +99,8 @@ impl Port {
                     // The interface has been removed. Unless it is deregistered, it keeps waking
                     // the poller until the next maintenance.
                     Err(_) => {
-                        let _was_removed_before = epoll::delete(poller, &*capture);
+                        // Fails if the capture was deregistered before.
+                        let _ = epoll::delete(poller, &*capture);
                         self.is_broken = true;
                         break;
                     }
@@ -125,7 +126,8 @@ impl Port {
             capture = host_capture;
         }
         for bytes in wire.encode(frame) {
-            let _counts_as_lost = capture.sendpacket(bytes);
+            // A frame that cannot be sent counts as lost.
+            let _ = capture.sendpacket(bytes);
         }
     }
 }

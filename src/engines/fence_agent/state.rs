@@ -21,6 +21,7 @@ use crate::process::since_boot;
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
 pub(super) struct State {
+    /// The epoll instance with which the probe ports are registered.
     frames: Arc<OwnedFd>,
     agent: Agent,
     orders: Orders,
@@ -76,7 +77,8 @@ impl State {
         let has_changes = orders.networks != self.orders.networks || classifier.is_some();
         if let Some(classifier) = classifier {
             for port in self.ports.keys() {
-                let _best_effort = classifier.guard_probe(*port);
+                // Best effort: a failure at one port must not affect the others.
+                let _ = classifier.guard_probe(*port);
             }
             self.classifier = Some(classifier);
         }
@@ -276,7 +278,8 @@ impl State {
                     .iter()
                     .find(|probed_network| probed_network.name == target.network)
                 {
-                    let _counts_as_silence = self.questions.ask(&target, network.guest, now);
+                    // A request that cannot be sent counts as unanswered.
+                    let _ = self.questions.ask(&target, network.guest, now);
                 }
             }
             AgentAction::Renew(server, at) => drop(self.keep(server, Some(at), Epoch::default())),

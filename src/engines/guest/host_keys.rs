@@ -176,10 +176,10 @@ impl HostKey {
 
     /// The key in OpenSSH's own format, without a passphrase and without a comment.
     fn private_file(&self) -> io::Result<String> {
-        let check = random::<4>()?;
+        let check_integer = random::<4>()?;
         let empty = ssh_string(b"");
         let none = ssh_string(b"none");
-        let mut private = [&check[..], &check, &self.public, &self.secret, &empty].concat();
+        let mut private = [&check_integer[..], &check_integer, &self.public, &self.secret, &empty].concat();
         private.extend(
             (1..=u8::MAX).take(private.len().next_multiple_of(BLOCK_BYTES) - private.len()),
         );

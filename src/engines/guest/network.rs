@@ -139,9 +139,9 @@ pub(super) fn keep_managers_off_nics(
         files_to_write.push((NETWORK_MANAGER_FILE, text));
     }
     let dhcpcd = files.read_text(DHCPCD_FILE);
-    let denial = format!("denyinterfaces {}\n", names.join(" "));
-    if !dhcpcd.is_empty() && !dhcpcd.starts_with(&denial) {
-        files_to_write.push((DHCPCD_FILE, denial + &dhcpcd));
+    let deny_line = format!("denyinterfaces {}\n", names.join(" "));
+    if !dhcpcd.is_empty() && !dhcpcd.starts_with(&deny_line) {
+        files_to_write.push((DHCPCD_FILE, deny_line + &dhcpcd));
     }
     let networkd = files.read_text(NETWORKD_FILE);
     let with_names = networkd.replace(

@@ -37,8 +37,8 @@ impl Findings {
         let mut key = (PathBuf::new(), change);
         for folder in path.ancestors().skip(1) {
             folder.clone_into(&mut key.0);
-            if let Some(reaches_below) = self.changes.get_mut(&key) {
-                *reaches_below = true;
+            if let Some(includes_contents) = self.changes.get_mut(&key) {
+                *includes_contents = true;
                 return;
             }
         }
@@ -94,13 +94,13 @@ impl Findings {
 
     /// One line for each change.
     pub(super) fn lines(&self) -> Vec<String> {
-        let line = |((path, change), reaches_below): (&(PathBuf, String), &bool)| {
+        let line = |((path, change), includes_contents): (&(PathBuf, String), &bool)| {
             let path: String = path
                 .to_string_lossy()
                 .chars()
                 .take(MAX_PATH_CHARACTERS)
                 .collect();
-            let suffix = if *reaches_below {
+            let suffix = if *includes_contents {
                 " and files in it"
             } else {
                 ""

@@ -50,7 +50,8 @@ struct HashingReader<'a, R> {
     hash: Context,
 }
 
-/// A reader that calls `watch` with the length of each read. An error of `watch` cancels the read.
+/// A reader that calls `on_read` with the length of each read. An error of `on_read` cancels the
+/// read.
 struct ProgressReader<F> {
     file: File,
     watch: F,

@@ -50,21 +50,21 @@ fn copy(root: &Root, from: &Path, to: &Path) -> Result<(), Problem> {
 
 /// The length of an ELF file up to the end of its last segment; offsets as in elf(5).
 fn loaded_length(file: &File) -> Option<u64> {
-    let number = |offset: u64, bytes: usize| {
+    let read_le_field = |offset: u64, bytes: usize| {
         let mut value = [0; 8];
         file.read_exact_at(value.get_mut(..bytes)?, offset).ok()?;
         Some(u64::from_le_bytes(value))
     };
-    if !number(0, 8)?.to_le_bytes().starts_with(ELF64) {
+    if !read_le_field(0, 8)?.to_le_bytes().starts_with(ELF64) {
         return None;
     }
-    let table = number(0x20, 8)?;
-    let entry_bytes = number(0x36, 2)?;
-    let entries = number(0x38, 2)?;
-    (0..entries)
+    let program_headers_offset = read_le_field(0x20, 8)?;
+    let entry_bytes = read_le_field(0x36, 2)?;
+    let entry_count = read_le_field(0x38, 2)?;
+    (0..entry_count)
         // In a program header, `p_offset` is at 0x08 and `p_filesz` at 0x20.
-        .map(|entry| table + entry * entry_bytes)
+        .map(|entry| program_headers_offset + entry * entry_bytes)
         .try_fold(0, |end: u64, entry| {
-            Some(end.max(number(entry + 0x08, 8)? + number(entry + 0x20, 8)?))
+            Some(end.max(read_le_field(entry + 0x08, 8)? + read_le_field(entry + 0x20, 8)?))
         })
 }

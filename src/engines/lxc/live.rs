@@ -21,7 +21,7 @@ use crate::records;
 
 pub(super) const FILE: &str = "changed";
 
-/// A record of the settings that were applied to a container after its start.
+/// A record of the settings (`given`) that were applied to a container after its start.
 #[derive(Serialize, Deserialize)]
 struct AppliedChange {
     /// The PID of the container's init at the time of the change. A different PID means a reboot

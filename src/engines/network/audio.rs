@@ -153,6 +153,8 @@ impl AudioCounters {
     }
 }
 
+/// Decodes one map entry into a stream or an RTCP report of `server`. The offsets are those of the
+/// structs `key` and `stream` in `palisade_audio.c`.
 fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
     let u16_at = |offset| u16::from_ne_bytes(bytes(key, offset));
     let endpoint_at = |address, port| {

@@ -86,6 +86,8 @@ impl Question {
     }
 
     fn solicitation(&self, address: Ipv6Addr) -> Option<Vec<u8>> {
+        // The link-local source is derived from the MAC address (modified EUI-64). `group` is the
+        // target's solicited-node multicast address (RFC 4291).
         let [a, b, c, d, e, f] = self.sender.0;
         let [.., x, y, z] = address.octets();
         let link_local = [

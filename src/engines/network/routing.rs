@@ -99,12 +99,12 @@ impl Kernel {
         };
         let has_tables = nftables::chains(&self.table).is_ok_and(|chains| !chains.is_empty());
         let is_flushed = !has_tables && !self.listing.is_empty();
-        let last = self
+        let recently_applied = self
             .applied
             .take()
             .filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
-        if last.as_ref().is_some_and(|(last, _)| *last == inputs) {
-            self.applied = last;
+        if recently_applied.as_ref().is_some_and(|(recently_applied, _)| *recently_applied == inputs) {
+            self.applied = recently_applied;
             self.encryption = Some(encryption);
             return Ok(());
         }
@@ -123,7 +123,7 @@ impl Kernel {
                 &inputs.links,
                 &inputs.taken_ports,
             ) + &rules::of_key_slots(&self.table, &inputs.key_slots, &underlay);
-            self.load(script, last.is_none(), routing)?;
+            self.load(script, recently_applied.is_none(), routing)?;
         }
         let wireguard_result = wireguard::follow(&inputs.key_slots, &underlay, &inputs.links);
         self.encryption = wireguard_result.is_ok().then_some(encryption);
@@ -143,7 +143,7 @@ impl Kernel {
         }
         self.applied = outcome
             .is_ok()
-            .then(|| (inputs, last.map_or_else(Instant::now, |(_, at)| at)));
+            .then(|| (inputs, recently_applied.map_or_else(Instant::now, |(_, at)| at)));
         outcome
     }
 

@@ -69,7 +69,7 @@ impl Agent {
     ) -> Result<Result<Value, String>, Problem> {
         let ask = || {
             let answer = AgentConnection::open(&self.0, TIMEOUT)
-                .and_then(|mut line| line.ask(command, arguments.clone()));
+                .and_then(|mut connection| connection.ask(command, arguments.clone()));
             answer.failed_to("reach the guest agent")
         };
         let is_thawed = || !self.0.server_dir.folder.join(FROZEN_MARKER).exists();
@@ -140,17 +140,17 @@ impl AgentConnection {
         }
         let socket = qmp::open(&machine.server_dir.folder.join(SOCKET), timeout)?;
         (&socket).write_all(&[DELIMITER])?;
-        let mut line = Self {
+        let mut connection = Self {
             stream: BufReader::new(DeadlineSocket(socket, Instant::now())),
             timeout,
         };
         let id = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
-        line.send("guest-sync-delimited", json!({"id": id}))?;
+        connection.send("guest-sync-delimited", json!({"id": id}))?;
         // The deadline of the reads ends this loop.
         loop {
-            line.stream.skip_until(DELIMITER)?;
-            if read_line(&mut line.stream)?.get("return") == Some(&json!(id)) {
-                return Ok(line);
+            connection.stream.skip_until(DELIMITER)?;
+            if read_line(&mut connection.stream)?.get("return") == Some(&json!(id)) {
+                return Ok(connection);
             }
         }
     }
@@ -247,10 +247,10 @@ pub(super) fn while_frozen(
     let marker = machine.server_dir.folder.join(FROZEN_MARKER);
     let server = machine.server_dir.server;
     let freeze = || {
-        let mut line = AgentConnection::open(machine, FREEZE_TIMEOUT)?;
+        let mut connection = AgentConnection::open(machine, FREEZE_TIMEOUT)?;
         fs::write(&marker, "")?;
         // An agent that refuses has frozen nothing.
-        line.ask("guest-fsfreeze-freeze", json!({}))?
+        connection.ask("guest-fsfreeze-freeze", json!({}))?
             .map(drop)
             .or_else(|reason| {
                 fs::remove_file(&marker).and(Err(io::Error::other(quoted(reason.escape_debug()))))
@@ -278,7 +278,7 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     let answer = match is_listening(machine) {
         Ok(false) => Err(io::Error::other("it does not run")),
         _ => AgentConnection::open(machine, TIMEOUT)
-            .and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
+            .and_then(|mut connection| connection.ask("guest-fsfreeze-thaw", json!({}))),
     };
     answer.and_then(|answer| answer.map_err(|reason| io::Error::other(quoted(reason.escape_debug())))).map_err(|error| {
         failed(format!("the guest agent has not thawed the machine's file systems yet: {error}; its host keeps trying"))

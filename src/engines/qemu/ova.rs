@@ -110,7 +110,7 @@ impl<R: Read + Seek> Ova<'_, R> {
         let chunks = self
             .members
             .range(prefix.clone()..)
-            .take_while(|(member_range, _)| member_range.starts_with(&prefix));
+            .take_while(|(find_range, _)| find_range.starts_with(&prefix));
         let names = match chunks.count() {
             0 => vec![name.to_owned()],
             count => (0..count)
@@ -118,7 +118,7 @@ impl<R: Read + Seek> Ova<'_, R> {
                 .map(|number| format!("{name}.{number:09}"))
                 .collect(),
         };
-        let member_range = |name: &String| {
+        let find_range = |name: &String| {
             self.members.get(name).copied().ok_or_else(|| {
                 invalid(format!(
                     "the OVA lacks its part {}; {RETRY_ADVICE}",
@@ -126,7 +126,7 @@ impl<R: Read + Seek> Ova<'_, R> {
                 ))
             })
         };
-        let ranges = names.iter().map(member_range).collect::<Result<_, _>>()?;
+        let ranges = names.iter().map(find_range).collect::<Result<_, _>>()?;
         Ok(JoinedRanges(&mut self.archive, ranges))
     }
 

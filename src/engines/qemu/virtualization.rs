@@ -137,6 +137,7 @@ pub(crate) fn for_capabilities() -> Virtualization {
 /// Runs a guest of three instructions with this QEMU accelerator; the error is an errno. QEMU is
 /// used because calling KVM directly needs unsafe code.
 pub fn run_guest(accelerator: &str) -> Result<(), i32> {
+    // The firmware has 64 KiB, and an x86 processor starts at its offset 0xfff0.
     let mut firmware = vec![0; 0xfff0];
     firmware.extend(TEST_GUEST_CODE);
     firmware.resize(0x1_0000, 0);

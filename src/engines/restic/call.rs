@@ -130,7 +130,7 @@ impl Repository<'_> {
                         .map(|(path, text)| (*path, text.as_bytes()));
                     let input =
                         sandbox::release(&mut running.0, files).failed_to("start restic")?;
-                    let _unwanted = call.input.as_ref().map(|sender| sender.send(input));
+                    let _send_result = call.input.as_ref().map(|sender| sender.send(input));
                     is_released = true;
                 }
             }

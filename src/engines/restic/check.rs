@@ -25,7 +25,7 @@ use crate::records;
 /// The maximum number of repair rounds. One kind of damage can hide another: a bad index, then a
 /// lost pack, then a corrupt one.
 const MAX_REPAIRS: usize = 3;
-/// The maximum number of changed files that one repair handles. restic keeps a copy of each pack in
+/// The maximum number of corrupt files that one repair handles. restic keeps a copy of each pack in
 /// memory.
 const MAX_CHANGED_FILES: usize = 64;
 /// The subfolder of a repository for the corrupt files that restic cannot remove.
@@ -69,10 +69,10 @@ impl Damage {
         let snapshot = line
             .split_once("<snapshot/")
             .filter(|(_, rest)| rest.contains("invalid data"));
-        let changed = (pack.and_then(id).map(CorruptFile::Pack))
+        let corrupt_file = (pack.and_then(id).map(CorruptFile::Pack))
             .or_else(|| id(snapshot?.1).map(CorruptFile::Snapshot));
         if self.changed.len() < MAX_CHANGED_FILES {
-            self.changed.extend(changed);
+            self.changed.extend(corrupt_file);
         }
         // Ignore indented lines, which may contain the name of a guest's file.
         self.has_stale_index |=

@@ -74,9 +74,9 @@ impl Repository<'_> {
             };
             self.fetch(backup, draft, Some(&link))?;
             let link = link.strip_prefix(&top).unwrap_or(&link);
-            let spot = Root::open(&draft.join(ROOTFS))?.resolve(link);
-            let target = spot
-                .and_then(|spot| fs::read_link(&spot.path))
+            let resolved_link = Root::open(&draft.join(ROOTFS))?.resolve(link);
+            let target = resolved_link
+                .and_then(|resolved_link| fs::read_link(&resolved_link.path))
                 .failed_to("read a link in the backup")?;
             let rest = wanted.strip_prefix(link).unwrap_or(Path::new(""));
             wanted = resolved(link.parent().unwrap_or(link), &target.join(rest));

@@ -74,6 +74,7 @@ impl Snapshot {
         self.tags.iter().flatten().map(String::as_str)
     }
 
+    /// The id of the snapshot that this one marks as incomplete.
     fn voided(&self) -> Option<&str> {
         self.tags()
             .find_map(|tag| tag.strip_prefix(INCOMPLETE_TAG_PREFIX))

@@ -77,7 +77,7 @@ impl Repository<'_> {
                 &mut |_| {},
             );
             interrupt();
-            let _open_until_now = feeder.join();
+            let _restic_stdin = feeder.join();
             result
         })?;
         // A failure is ignored: a backup may have begun meanwhile, or the server may allow no

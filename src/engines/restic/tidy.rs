@@ -32,7 +32,7 @@ impl Repository<'_> {
             listed => listed?,
         };
         let mut findings = RepositoryFindings::default();
-        let removed = match self.forget(&mut listing, expired, maintenance) {
+        let forget_result = match self.forget(&mut listing, expired, maintenance) {
             Err(Failure {
                 cause: Cause::Refused,
                 ..
@@ -43,20 +43,20 @@ impl Repository<'_> {
             other => other,
         };
         let may_repair = !maintenance.keeps_all && !findings.refuses_removal;
-        let checked = maintenance
+        let check_result = maintenance
             .is_checked
             .then(|| self.check(maintenance.share, may_repair, &mut listing))
             .transpose();
         // Do not prune with a damaged index: data that it no longer lists would be deleted for
         // good.
-        let pruned = match (&removed, &checked) {
+        let prune_result = match (&forget_result, &check_result) {
             (Ok(true), Ok(None | Some(Integrity::Whole))) => {
                 self.run_when_unlocked(&Call::writing(&["prune"]), &mut |_| {})
             }
             _ => Ok(()),
         };
-        let checked = checked.map(|integrity| findings.integrity = integrity);
-        findings.problem = removed.and(checked).and(pruned).err().map(Problem::from);
+        let check_result = check_result.map(|integrity| findings.integrity = integrity);
+        findings.problem = forget_result.and(check_result).and(prune_result).err().map(Problem::from);
         self.context.check()?;
         Ok((
             listing

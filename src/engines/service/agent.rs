@@ -53,7 +53,7 @@ pub(super) fn exec(
         code,
         output,
         errors,
-        is_truncated: is_cut,
+        is_truncated,
     } = run(
         &agent,
         &command_line,
@@ -81,7 +81,7 @@ pub(super) fn exec(
             ));
         }
     }
-    if is_cut {
+    if is_truncated {
         return Err(invalid(
             "the guest agent has kept only 16 MiB of the output; write it to a file, and copy that",
         ));

@@ -80,7 +80,7 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<Serv
             .filter_map(|id| Some((id, Stat::of(id)?, Instant::now()))),
     );
     thread::sleep(CPU_SAMPLE_TIME);
-    let mut busy = Vec::from_iter(before.into_iter().filter_map(|(id, earlier, since)| {
+    let mut samples = Vec::from_iter(before.into_iter().filter_map(|(id, earlier, since)| {
         let later = Stat::of(id).filter(|later| later.started_ticks == earlier.started_ticks)?;
         let busy_millis = later.cpu_ticks.saturating_sub(earlier.cpu_ticks) * TICK_MILLIS;
         Some((
@@ -90,7 +90,7 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<Serv
         ))
     }));
     // Break ties, as among idle processes, by the total CPU time.
-    busy.sort_by_key(|(cpu_permille, _, stat)| Reverse((*cpu_permille, stat.cpu_ticks)));
+    samples.sort_by_key(|(cpu_permille, _, stat)| Reverse((*cpu_permille, stat.cpu_ticks)));
     let describe = |(cpu_permille, id, stat): (u32, u32, Stat)| {
         let process = Process::open(id)?;
         let memory_bytes = process.resident_bytes().unwrap_or(0);
@@ -102,7 +102,7 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<Serv
         };
         Some((summary, server_of(&process, server_dirs)))
     };
-    busy.into_iter()
+    samples.into_iter()
         .filter_map(describe)
         .take(TOP_PROCESSES)
         .collect()

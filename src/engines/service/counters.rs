@@ -107,6 +107,7 @@ impl Service {
             memory_bytes: guest.memory_bytes(),
             disk_bytes: None,
             volume_bytes: None,
+            // The directions are swapped: a port sends what its server receives.
             received_bytes: sum(|port| port.sent_bytes),
             sent_bytes: sum(|port| port.received_bytes),
         }

@@ -172,13 +172,13 @@ fn release_output(slave: OwnedFd) -> io::Result<()> {
 /// Stops the input thread, and terminates the command if its output could not be relayed.
 fn end(
     mut command: Attached,
-    relayed: io::Result<()>,
+    relay_result: io::Result<()>,
     session: &Session,
     is_over: &AtomicBool,
 ) -> Result<CommandExit, Problem> {
     is_over.store(true, Ordering::SeqCst);
     session.shut_down(Shutdown::Read);
-    relayed
+    relay_result
         .inspect_err(|_| command.hang_up(HANG_UP_GRACE))
         .failed_to("relay the command's output")?;
     command.finish()

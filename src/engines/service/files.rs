@@ -65,15 +65,15 @@ impl Service {
         download::send(&files, file, session)?;
         // A wipe or a rollback during a download removes files, which leaves the download
         // incomplete.
-        let root_identity = |files: &GuestFiles| {
+        let identity_of_root = |files: &GuestFiles| {
             files
                 .find(Path::new("/"))
                 .ok()
-                .map(|root_identity| root_identity.identity())
+                .map(|identity_of_root| identity_of_root.identity())
         };
         if self
             .guest_files(&server_dir)
-            .is_ok_and(|current_files| root_identity(&current_files) == root_identity(&files))
+            .is_ok_and(|current_files| identity_of_root(&current_files) == identity_of_root(&files))
         {
             return Ok(());
         }

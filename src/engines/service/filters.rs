@@ -176,16 +176,16 @@ impl Filters {
     }
 
     fn reports(&self, isolation: &Isolation) -> std::io::Result<Vec<FilterReport>> {
-        let noticed = NicsWithCaughtPackets::read(&self.table)?;
+        let nics_with_packets = NicsWithCaughtPackets::read(&self.table)?;
         let mut reports = Vec::new();
-        if noticed.is_empty() {
+        if nics_with_packets.is_empty() {
             return Ok(reports);
         }
         for server_dir in self.server_dirs.all() {
             let Some(settings) = PortFiles(&server_dir.folder).settings() else {
                 continue;
             };
-            let packets = noticed.packets(
+            let packets = nics_with_packets.packets(
                 &server_dir.folder,
                 &settings,
                 &Access::of(isolation, server_dir.server, &settings),

@@ -70,7 +70,7 @@ impl Service {
             let runs = self.runs.live();
             repairers.retain(|(server, id), _| runs.get(server).is_some_and(|run| run.id == *id));
             held(&self.readings.0)
-                .retain(|server, last| runs.get(server).is_some_and(|run| run.id == last.run));
+                .retain(|server, last_value| runs.get(server).is_some_and(|run| run.id == last_value.run));
             let links = if runs.is_empty() {
                 None
             } else {
@@ -84,9 +84,9 @@ impl Service {
                     .and_then(|links| connection(self, &server_dir, &run, links, repairer));
                 let processes =
                     (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
-                let last = held(&self.readings.0).get(&server).map(|last| last.printed);
+                let last_value = held(&self.readings.0).get(&server).map(|last_value| last_value.printed);
                 let output_length = console::length(&server_dir.folder);
-                let is_in_emergency = (last != Some(output_length))
+                let is_in_emergency = (last_value != Some(output_length))
                     .then(|| console::is_in_emergency(&server_dir.folder));
                 let lacks_port_rules = PortFiles(&server_dir.folder).is_unguarded();
                 let mut readings = held(&self.readings.0);

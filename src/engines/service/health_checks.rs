@@ -156,7 +156,7 @@ impl Service {
         let _ = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
             thread::scope(|scope| {
-                let _is_asked_from_nearby =
+                let _link_thread =
                     thread::Builder::new().spawn_scoped(scope, || link.open(&server_dir, &nic));
                 wait_for(LINK_TIMEOUT, || link.is_settled());
                 let targets = Vec::from_iter(

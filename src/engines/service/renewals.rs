@@ -108,19 +108,19 @@ impl Service {
     }
 
     fn change_leases(self: &Arc<Self>, change: &Change<'_>) -> Result<(), Problem> {
-        let before = self.leases.deadlines();
+        let old_deadlines = self.leases.deadlines();
         self.leases.apply(change)?;
-        let followed = self.deadlines.follow();
+        let kernel_result = self.deadlines.follow();
         let now = since_boot();
         self.forget_leases_of_wiped_servers(change);
-        let saved = self.save_leases();
-        let if_reconnected = |(server, before): (ServerId, Deadline)| {
-            (before.end <= now && self.leases.allow_start(server).is_ok()).then_some(server)
+        let save_result = self.save_leases();
+        let if_reconnected = |(server, old_deadlines): (ServerId, Deadline)| {
+            (old_deadlines.end <= now && self.leases.allow_start(server).is_ok()).then_some(server)
         };
         self.announce_all(&Vec::from_iter(
-            before.into_iter().filter_map(if_reconnected),
+            old_deadlines.into_iter().filter_map(if_reconnected),
         ));
-        followed.and(saved)
+        kernel_result.and(save_result)
     }
 
     /// Forgets the expired leases of wiped servers once the host no longer names them.

@@ -251,15 +251,15 @@ impl Service {
         let server = epoch_token.server;
         // An unknown pool is refused before the epoch is recorded.
         let store = self.pools.get(pool)?;
-        let is_second = source.setup.is_second_volume;
+        let is_second_volume = source.setup.is_second_volume;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         let existing = self.find_pool(server)?;
-        let elsewhere = if is_second {
+        let folder_in_other_pool = if is_second_volume {
             None
         } else {
             existing.as_ref().map(|(_, (_, folder))| folder.clone())
         };
-        if let Some(folder) = store.volume(server)?.or(elsewhere) {
+        if let Some(folder) = store.volume(server)?.or(folder_in_other_pool) {
             if self.epochs.admit(epoch_token)?.volume == Some((pool.to_owned(), epoch_token.epoch))
             {
                 return Ok(());

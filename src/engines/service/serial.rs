@@ -25,11 +25,11 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Problem> {
-    let line = SerialSession::open(server_dir)?;
-    line.socket
+    let serial = SerialSession::open(server_dir)?;
+    serial.socket
         .set_write_timeout(Some(WRITE_TIMEOUT))
         .failed_to("open the serial console")?;
-    line.socket
+    serial.socket
         .set_read_timeout(Some(SILENCE_TIMEOUT))
         .failed_to("open the serial console")?;
     session.accept()?;
@@ -38,11 +38,11 @@ pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Pro
         .failed_to("send the console's output")?;
     thread::scope(|scope| {
         let input_thread =
-            thread::Builder::new().spawn_scoped(scope, || pass_input(session, &line.socket));
+            thread::Builder::new().spawn_scoped(scope, || pass_input(session, &serial.socket));
         let input_thread = input_thread.failed_to("start a thread")?;
         let mut buffer = [0; 4_096];
         loop {
-            let count = match (&line.socket).read(&mut buffer) {
+            let count = match (&serial.socket).read(&mut buffer) {
                 Err(error)
                     if error.kind() == ErrorKind::WouldBlock && !input_thread.is_finished() =>
                 {

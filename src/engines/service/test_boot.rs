@@ -224,12 +224,12 @@ impl BootDeadline {
             return Ok(false);
         }
         let cpu_time = cpu_time();
-        let gained = cpu_time.map(|cpu_time| cpu_time.saturating_sub(self.used));
-        let has_work = self.polls <= 2 * self.active_polls;
+        let cpu_time_in_step = cpu_time.map(|cpu_time| cpu_time.saturating_sub(self.used));
+        let is_mostly_runnable = self.polls <= 2 * self.active_polls;
         let is_idle =
-            !has_work && gained.is_some_and(|gained| gained <= self.step / IDLE_CPU_DIVISOR);
+            !is_mostly_runnable && cpu_time_in_step.is_some_and(|cpu_time_in_step| cpu_time_in_step <= self.step / IDLE_CPU_DIVISOR);
         let is_starved =
-            has_work && gained.is_some_and(|gained| gained <= self.step / STARVED_CPU_DIVISOR);
+            is_mostly_runnable && cpu_time_in_step.is_some_and(|cpu_time_in_step| cpu_time_in_step <= self.step / STARVED_CPU_DIVISOR);
         self.steps += 1;
         self.starved_steps += u32::from(is_starved);
         self.used = cpu_time.unwrap_or(self.used);

@@ -473,6 +473,7 @@ fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
     let mut find = command("find");
     find.arg(path)
         .args(options)
+        // The top folder of every subvolume has the inode number 256.
         .args(["-depth", "-type", "d", "-inum", "256"]);
     find
 }

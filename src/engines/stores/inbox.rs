@@ -67,13 +67,13 @@ impl Inbox {
         &self,
         server: ServerId,
         point: RecoveryPointId,
-        is_return: bool,
+        is_for_rollback: bool,
         context: &CallContext,
     ) -> Result<Guard<'_, PointKey>, Problem> {
         let guard = self
             .locks
             .cancel_holder_and_acquire((server, point), context)?;
-        if is_return {
+        if is_for_rollback {
             Ok(guard)
         } else {
             self.refuse_dropped(server, point).map(|()| guard)

@@ -87,13 +87,13 @@ pub struct SharedPool {
 }
 
 impl SharedPool {
-    /// Tests the access in a folder beside `folder`, and keeps it if `admit` accepts the pool's
-    /// location. An existing pool gets the new monitors and key.
+    /// Tests the access in a folder beside `folder`, and keeps it if `check_location` accepts the
+    /// pool's location. An existing pool gets the new monitors and key.
     pub(super) fn make(
         folder: &Path,
         access: &CephPool,
         key: &Password,
-        admit: impl FnOnce(&str) -> Result<(), Problem>,
+        check_location: impl FnOnce(&str) -> Result<(), Problem>,
     ) -> Result<String, Problem> {
         let trial = folder.with_extension("trial");
         let verified = Ceph::set_up(&trial, access, key).and_then(|ceph| {
@@ -103,7 +103,7 @@ impl SharedPool {
                 .map(|()| ceph.clone())
         });
         let mut ceph = files::remove(&trial).and(verified)?;
-        admit(&ceph.location())?;
+        check_location(&ceph.location())?;
         match Ceph::open(folder) {
             Ok(old) if old.location() == ceph.location() && old.access.user == access.user => {
                 ceph.host = old.host

@@ -824,6 +824,9 @@ fn partial_snapshot_name(dataset: &str, header: &StreamHeader) -> String {
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
 fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
+    // The first record of a stream is a `drr_begin`: its type, the magic number, the version, the
+    // creation time, the dataset's type with the flags, and the guids of the snapshot and of its
+    // base.
     let fields: Vec<u64> = start
         .as_chunks()
         .0

@@ -76,11 +76,11 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
 
     let previous = state.cluster;
     let saved_at = state.saved_at;
-    let (lists, others): (Vec<_>, Vec<_>) = state
+    let (denylist_events, others): (Vec<_>, Vec<_>) = state
         .events
         .into_iter()
         .partition(|recorded| matches!(recorded.event, Event::Denylist(_)));
-    let (records, others): (Vec<_>, Vec<_>) = others
+    let (audit_records, others): (Vec<_>, Vec<_>) = others
         .into_iter()
         .partition(|recorded| recorded.event.kind() == Kind::RecordCarried);
     let term = recovered
@@ -88,7 +88,7 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         .term
         .max(recovered.last.term)
         .max(Term::new(1));
-    for events in [records, lists] {
+    for events in [audit_records, denylist_events] {
         let entries = state::entries(events, model.next_accepted_at(system::now()));
         append(&mut wal, &mut model, host, term, entries)?;
     }

@@ -125,9 +125,9 @@ impl Driver {
             // Publish the applied index last, so that woken tasks already see the members and CAs
             // of these entries.
             let applied = self.applied;
-            let advance =
+            let publish_if_changed =
                 |published: &mut LogIndex| std::mem::replace(published, applied) != applied;
-            self.sinks.host.state.applied.send_if_modified(advance);
+            self.sinks.host.state.applied.send_if_modified(publish_if_changed);
             self.reply();
             self.sinks
                 .host

@@ -59,11 +59,11 @@ fn explain_error(error: &FetchError, key: &str) -> String {
             error.url
         );
     }
-    let is_silent = matches!(
+    let is_unreachable = matches!(
         error.reason,
         Reason::Name(_) | Reason::Connect { .. } | Reason::Http(_) | Reason::Late(_)
     );
-    let verdict = if is_silent {
+    let verdict = if is_unreachable {
         "does not answer"
     } else {
         "cannot be used"

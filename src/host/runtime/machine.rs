@@ -79,14 +79,14 @@ impl Machine {
             tracing::warn!(%error, "cannot list the network devices");
             Vec::new()
         });
-        let device = |device: firewall::Device| {
+        let device_view = |device_view: firewall::Device| {
             let is_watched =
-                self.watched.contains(&device.name) || device.covered_by(&self.watched).is_some();
+                self.watched.contains(&device_view.name) || device_view.covered_by(&self.watched).is_some();
             let firewall::Device {
                 name,
                 addresses,
                 seen_on,
-            } = device;
+            } = device_view;
             DeviceView {
                 name,
                 addresses,
@@ -114,7 +114,7 @@ impl Machine {
             );
         }
         MachineView {
-            devices: devices.into_iter().take(MAX_DEVICES).map(device).collect(),
+            devices: devices.into_iter().take(MAX_DEVICES).map(device_view).collect(),
             listeners: listeners(&sockets, &programs(sockets.keys().copied().collect())),
         }
     }
@@ -146,7 +146,7 @@ impl Survey {
 
     /// The programs that have these sockets open. One worker runs at a time.
     pub(crate) fn programs(&self, sockets: &BTreeSet<u64>) -> BTreeMap<u64, String> {
-        let ask = || -> anyhow::Result<_> {
+        let query_worker = || -> anyhow::Result<_> {
             let workers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             let mut worker = workers.start(&WorkerRole::Survey, sockets, None)?;
             worker.reports.set_timeout(Some(TIMEOUT))?;
@@ -155,7 +155,7 @@ impl Survey {
         if sockets.is_empty() {
             return BTreeMap::new();
         }
-        ask().unwrap_or_else(|error| {
+        query_worker().unwrap_or_else(|error| {
             tracing::warn!(
                 error = format!("{error:#}"),
                 "cannot name the programs on SIP ports"

@@ -283,7 +283,7 @@ fn fold_and_save(
     let mut progress = Progress::default();
     let mut next_report = now() + PROGRESS_INTERVAL;
     let mut save_at = now() + SAVE_AFTER.0;
-    let mut report = |index: LogIndex| {
+    let mut report_progress = |index: LogIndex| {
         let percent = 100 * (index.get() - from.get()) / (commit.get() - from.get());
         progress.note(
             now(),
@@ -296,7 +296,7 @@ fn fold_and_save(
     };
     loop {
         let may_stop = || origin == Origin::Log && save_at <= now();
-        let summary = fold::at_start(history, folded, commit, &may_stop, &mut report)?;
+        let summary = fold::at_start(history, folded, commit, &may_stop, &mut report_progress)?;
         let Some((chapter, last)) = summary.stopped_at else {
             return Ok(summary);
         };

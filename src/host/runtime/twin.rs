@@ -29,15 +29,15 @@ pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
         bail!("{}", running_twice(twin_reason.trim(), &config.data));
     }
     let address = own_address(config);
-    let home = data.text(HOME)?.trim().parse::<SocketAddr>().ok();
-    match home {
+    let first_address = data.text(HOME)?.trim().parse::<SocketAddr>().ok();
+    match first_address {
         None => data.replace(HOME, &format!("{address}\n"))?,
-        Some(home) if home != address => {
-            tracing::info!(%home, "this data directory first ran at another address")
+        Some(first_address) if first_address != address => {
+            tracing::info!(home = %first_address, "this data directory first ran at another address")
         }
         Some(_) => {}
     }
-    let moved_to = home.is_some_and(|home| home != address).then_some(address);
+    let moved_to = first_address.is_some_and(|first_address| first_address != address).then_some(address);
     Ok(Instance {
         run: u64::from_le_bytes(random()?).max(1),
         moved_to,

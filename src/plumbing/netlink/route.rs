@@ -105,6 +105,7 @@ pub struct Prefix {
 }
 
 /// The interfaces of the calling thread's network namespace.
+// In `ifinfomsg`, the hardware type is at byte 2, the index at 4 and the flags at 8.
 pub fn links() -> io::Result<Vec<Link>> {
     let request = request(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
     query_kernel(RTM_GETLINK, NLM_F_DUMP, &request, |body| {
@@ -173,9 +174,9 @@ pub fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
     query_kernel(RTM_GETROUTE, NLM_F_DUMP, &[0; ROUTE_BYTES], |body| {
         let attributes = body.get(ROUTE_BYTES..)?;
         let net = parse_prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)?;
-        let leads_somewhere =
+        let is_unicast_route =
             *body.get(7)? == RTN_UNICAST && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
-        (leads_somewhere && is_wanted(net)).then(|| Prefix {
+        (is_unicast_route && is_wanted(net)).then(|| Prefix {
             net,
             link: read_u32(attribute(attributes, RTA_OIF)),
         })

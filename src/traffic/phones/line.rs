@@ -227,14 +227,14 @@ impl Line {
             } else {
                 "Authorization"
             };
-            let proof = Nonce::of(&challenge).answer(
+            let authorization = Nonce::of(&challenge).answer(
                 &self.phone,
                 "INVITE",
                 &self.dialog.target,
                 &mut self.prng,
             );
             self.dialog.to = format!("<{}>", self.dialog.target);
-            outgoing.push(self.ask("INVITE", Some((name, proof)), now));
+            outgoing.push(self.ask("INVITE", Some((name, authorization)), now));
         }
         outgoing
     }

@@ -44,8 +44,8 @@ impl Arrivals {
             return true;
         }
         let stretches = self.runs.entry(run).or_default();
-        let follows = |last: &&mut Stretch| last.to.0.checked_add(1) == Some(number.0);
-        if let Some(last) = stretches.last_mut().filter(follows) {
+        let is_continued = |last: &&mut Stretch| last.to.0.checked_add(1) == Some(number.0);
+        if let Some(last) = stretches.last_mut().filter(is_continued) {
             last.to = number;
         } else if stretches.len() < MAX_STRETCHES {
             stretches.push(Stretch {

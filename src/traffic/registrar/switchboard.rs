@@ -100,10 +100,10 @@ impl Call {
             let stop = stop.clone();
             thread::Builder::new().spawn(move || relay_audio(&from, &to, &stop))
         };
-        let carriers = [start(&caller, &callee)?, start(&callee, &caller)?];
+        let relay_threads = [start(&caller, &callee)?, start(&callee, &caller)?];
         Ok(Self {
             legs: [caller, callee],
-            carriers,
+            carriers: relay_threads,
             stop,
         })
     }

@@ -289,11 +289,11 @@ fn a_signalling_block_leaves_voice_open() {
             first: port,
             last: port,
         };
-        let of_signalling = |traffic| Traffic {
+        let with_signalling_ports = |traffic| Traffic {
             block_ports: vec![port(69), port(5060)],
             ..traffic
         };
-        let mut firewall = open_with(layout_with(of_signalling));
+        let mut firewall = open_with(layout_with(with_signalling_ports));
         let network = "fd77::/64".parse().unwrap();
         let changes = [
             block("10.77.0.2"),
@@ -310,11 +310,11 @@ fn a_signalling_block_leaves_voice_open() {
             world.assert_dropped(&mut firewall, source, 69, set);
             world.assert_passes(source, RTP);
         }
-        let of_servers = |traffic| Traffic {
+        let with_closed_servers = |traffic| Traffic {
             closes_servers: true,
-            ..of_signalling(traffic)
+            ..with_signalling_ports(traffic)
         };
-        firewall.relayout(layout_with(of_servers)).unwrap();
+        firewall.relayout(layout_with(with_closed_servers)).unwrap();
         for (source, server) in [("10.77.0.2", "10.77.0.9"), ("fd77::2", "fd77::9")] {
             let before = all_drops(&mut firewall);
             world.send(source, SocketAddr::new(ip(server), 22), "02:00:00:00:00:09");
@@ -347,7 +347,7 @@ fn tftp_and_dns_are_rate_limited_per_source() {
             },
             ..traffic
         }));
-        for (source, other, port, shaped) in [
+        for (source, other, port, set) in [
             ("10.77.0.2", Some("10.77.0.3"), 69, "tftp4"),
             // An IPv6 /64 shares one limit, and all peers are in the same one.
             ("fd77::2", None, 69, "tftp6"),
@@ -356,13 +356,13 @@ fn tftp_and_dns_are_rate_limited_per_source() {
             let mut passed: u32 = 0;
             while world.receives(&mut firewall, source, port) {
                 passed += 1;
-                assert!(passed < 1_000, "{shaped} limits nothing");
+                assert!(passed < 1_000, "{set} limits nothing");
             }
             assert!(
                 passed > 50,
-                "{shaped} passes too few packets of a burst: {passed}"
+                "{set} passes too few packets of a burst: {passed}"
             );
-            assert_ne!(drops(&mut firewall, shaped), 0);
+            assert_ne!(drops(&mut firewall, set), 0);
             if let Some(other) = other {
                 world.assert_passes(other, port);
             }
@@ -392,15 +392,15 @@ fn a_country_block_spares_registered_and_allowed_addresses() {
         world.connect_peer(TEST);
         let mut firewall = open();
         check_country_block(world, &mut firewall);
-        let welcome = |text| Change::ExemptRegistered {
+        let exempt_registered = |text| Change::ExemptRegistered {
             address: ip(text),
             lasts: HOUR,
         };
         firewall
             .apply(
                 &[
-                    welcome("10.77.0.3"),
-                    welcome("fd77::3"),
+                    exempt_registered("10.77.0.3"),
+                    exempt_registered("fd77::3"),
                     allow("10.77.0.4/32"),
                 ],
                 NOW,
@@ -459,7 +459,7 @@ fn fifty_thousand_country_ranges_are_loaded_and_replaced() {
             )
         };
         for numbers in [0..50_000, 25_000..75_000] {
-            let begun = std::time::Instant::now();
+            let started = std::time::Instant::now();
             firewall.set_countries(numbers.clone().map(range));
             let mut longest = Duration::ZERO;
             loop {
@@ -473,7 +473,7 @@ fn fifty_thousand_country_ranges_are_loaded_and_replaced() {
             println!(
                 "{} ranges in {:?}, the longest step {longest:?}",
                 numbers.len(),
-                begun.elapsed()
+                started.elapsed()
             );
             let listed = nft(&["-j", "list", "set", "netdev", "palisade", "countries4"]);
             assert_eq!(

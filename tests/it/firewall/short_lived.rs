@@ -103,14 +103,14 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
         ] {
             let address = ip(system);
             let lasts = HOUR;
-            let welcome = Change::ExemptRegistered {
+            let exempt_phone = Change::ExemptRegistered {
                 address: ip(phone),
                 lasts,
             };
             let carrier_net = format!("{carrier}/{}", if carrier.contains(':') { 128 } else { 32 });
             let changes = [
                 Change::RateLimit { address, lasts },
-                welcome,
+                exempt_phone,
                 allow(&carrier_net),
             ];
             firewall.apply(&changes, NOW).unwrap();

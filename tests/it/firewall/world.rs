@@ -365,12 +365,12 @@ impl Drop for Peer {
 
 /// A socket on this host for packets of the source's address family.
 fn receiver(source: &str, port: u16) -> UdpSocket {
-    let here = if source.contains("::") {
+    let local_address = if source.contains("::") {
         LOCAL_ADDRESSES[1]
     } else {
         LOCAL_ADDRESSES[0]
     };
-    UdpSocket::bind((here, port)).unwrap()
+    UdpSocket::bind((local_address, port)).unwrap()
 }
 
 /// The layout that hooks into devices.

@@ -32,17 +32,17 @@ const CUT_OFF_ALERTS: [AlertKind; 5] = [
 
 impl ComputeView<'_> {
     pub(super) fn answers(self, overview: &Overview, rights: &Rights) -> OverviewAnswers {
-        let mut external = self
+        let mut external_networks = self
             .views
             .endpoints
             .iter()
             .map(|(network, _)| network)
             .collect::<Vec<_>>();
-        external.retain(|network| {
+        external_networks.retain(|network| {
             rights.has(Privilege::SipRead) && self.compute.sender_of(network.addr()).is_none()
         });
-        let unseen = Service::default();
-        let systems = external.iter().map(|network| {
+        let unreported = Service::default();
+        let systems = external_networks.iter().map(|network| {
             let reported = self
                 .health
                 .iter()
@@ -54,7 +54,7 @@ impl ComputeView<'_> {
                     service.phones,
                 )
             };
-            reported.max_by_key(rank).unwrap_or(&unseen)
+            reported.max_by_key(rank).unwrap_or(&unreported)
         });
         let open = self
             .views

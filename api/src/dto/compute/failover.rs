@@ -100,8 +100,8 @@ impl ComputeView<'_> {
             }
         ) && self.compute.has_lease(server)
             && (self.compute.may_lapse(task) || task.is_before(Step::Stop));
-        let name = self.host_name(host);
-        let end = self.compute.lease_end(server);
+        let host_name = self.host_name(host);
+        let lease_end = self.compute.lease_end(server);
         let is_claimed = self.compute.is_armed(server.id) && self.compute.needs_claims(server);
         let long_lease = if is_claimed {
             None
@@ -111,19 +111,19 @@ impl ComputeView<'_> {
         let code = match long_lease {
             _ if !is_waiting => return None,
             Some(_) => WaitCode::LongLease,
-            None if end.is_some() => WaitCode::HostSilent,
+            None if lease_end.is_some() => WaitCode::HostSilent,
             None if self.compute.host(host)?.is_answering => return None,
             None => WaitCode::EnginesSilent,
         };
         if is_claimed {
-            let (wait, cause) = wait_for_host(code, name);
+            let (wait, cause) = wait_for_host(code, host_name);
             let claims = "the takeover claims the server on the phones' network, and waits until it is silent there";
             return (!task.is_before(Step::Stop)).then(|| (wait, format!("{cause}; {claims}")));
         }
-        let until = end.filter(|end| self.now < *end);
+        let until = lease_end.filter(|lease_end| self.now < *lease_end);
         let latest_end = match until {
-            Some(end) => end,
-            None if end.is_some() && task.is_before(Step::Stop) => return None,
+            Some(lease_end) => lease_end,
+            None if lease_end.is_some() && task.is_before(Step::Stop) => return None,
             // A new leader counts from its election, and the target from the start of this step.
             None => {
                 let step_started_at = task.done.last().map_or(task.started_at, |done| done.at);
@@ -131,13 +131,13 @@ impl ComputeView<'_> {
             }
         };
         let seconds = latest_end.since(self.now).as_secs().max(1);
-        let (wait, cause) = wait_for_host(code, name);
+        let (wait, cause) = wait_for_host(code, host_name);
         let time_left = format_seconds(seconds);
         let sentence = match until {
-            Some(end) => {
+            Some(lease_end) => {
                 format!(
                     "{cause}; the takeover waits {time_left} for the end of the lease, until {}",
-                    moment(end)
+                    moment(lease_end)
                 )
             }
             None => {

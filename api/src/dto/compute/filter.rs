@@ -61,10 +61,10 @@ fn command_that_opens(server: &decide::Server, address: IpAddr, port: u16) -> Op
         .addresses()
         .find(|from| from.address.is_ipv4() == address.is_ipv4())?
         .network;
-    let opening = ReachRule::of(address, port).to_string();
+    let reach_rule = ReachRule::of(address, port).to_string();
     // A shell would expand the brackets around an address of IPv6.
-    let quote = if opening.contains('[') { "'" } else { "" };
+    let quote = if reach_rule.contains('[') { "'" } else { "" };
     Some(format!(
-        "palisade network set {network} --reach {quote}{opening}{quote}"
+        "palisade network set {network} --reach {quote}{reach_rule}{quote}"
     ))
 }

@@ -163,6 +163,7 @@ impl<'a> ComputeView<'a> {
         self.surviving(outcomes, cluster)
     }
 
+    /// The servers that fail over in these outcomes, and are reachable afterwards.
     pub(super) fn surviving(
         self,
         outcomes: impl Iterator<Item = (&'a Server, Survival<'a>)>,

@@ -86,6 +86,7 @@ impl ComputeView<'_> {
             .collect()
     }
 
+    /// Whether each host reaches the network's gateway, and which peers it does not hear there.
     pub(crate) fn paths(self, network: &event::ServerNetwork) -> Vec<NetworkPath> {
         if !self.compute.is_probed(network) {
             return Vec::new();
@@ -93,21 +94,21 @@ impl ComputeView<'_> {
         let compute = self.compute;
         let fault = event::HostFault::Uplink(network.name.clone());
         let path_from_host = |host| {
-            let is_heard = compute.down_since(host).is_none();
-            let path = if is_heard {
+            let is_up = compute.down_since(host).is_none();
+            let path = if is_up {
                 compute.path_of(host, &network.name)
             } else {
                 None
             };
-            let trouble = if is_heard {
+            let trouble = if is_up {
                 compute.path_trouble(host, network)
             } else {
                 None
             };
             let is_lost =
-                trouble.is_some() || (is_heard && compute.fault_since(host, &fault).is_some());
+                trouble.is_some() || (is_up && compute.fault_since(host, &fault).is_some());
             let peers = path.into_iter().flat_map(|path| &path.peers);
-            let unheard = peers.filter(|(peer, is_heard)| !is_heard && !compute.is_away(*peer));
+            let unheard = peers.filter(|(peer, is_up)| !is_up && !compute.is_away(*peer));
             NetworkPath {
                 host: self.host(host),
                 reached: if is_lost {

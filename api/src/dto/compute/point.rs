@@ -29,7 +29,7 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn point(self, point: &event::RecoveryPoint) -> Point {
-        let purpose = if let SnapshotPurpose::Replica(name)
+        let keeper = if let SnapshotPurpose::Replica(name)
         | SnapshotPurpose::Backup(name)
         | SnapshotPurpose::SentToSite(name)
         | SnapshotPurpose::FromSite(name)
@@ -49,7 +49,7 @@ impl ComputeView<'_> {
                 .to_string(),
             engine: point.profile.engine.name().into(),
             kind: point.purpose.name().into(),
-            keeper: purpose,
+            keeper,
             repository: self.compute.repository_of(point).cloned(),
             host: self.host(point.place.host),
             pool: point.place.pool.clone(),
@@ -102,6 +102,7 @@ impl ComputeView<'_> {
         })
     }
 
+    /// What the server lacks to be protected against the loss of its host.
     pub(super) fn exposure(self, server: &Server) -> Option<ServerExposure> {
         let gap = self.compute.protection_gap(server)?;
         Some(ServerExposure {

@@ -24,9 +24,9 @@ impl ComputeView<'_> {
     /// Whether a port forward leads to a closed port that, judging by its number, serves no calls.
     pub(super) fn leads_to_closed_port(self, server: &Server, forward: Forward) -> bool {
         let port = forward.to_port;
-        let sip = sip_ports(&self.views.settings.current().sip_ports, &server.profile);
+        let sip_port_ranges = sip_ports(&self.views.settings.current().sip_ports, &server.profile);
         let is_for_calls = (forward.protocol == Protocol::Udp && port >= FIRST_AUDIO_PORT)
-            || sip.iter().any(|range| range.has(port));
+            || sip_port_ranges.iter().any(|range| range.has(port));
         !is_for_calls
             && server
                 .profile

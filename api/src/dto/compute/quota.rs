@@ -14,6 +14,7 @@ fn amounts(amount: impl Fn(Resource) -> Option<u64>) -> Option<Amounts> {
     Some(Amounts {
         servers: amount(Resource::Servers)?,
         memory_bytes: amount(Resource::Memory)?,
+        // CPUs are counted in hundredths.
         cpus: amount(Resource::Cpus)? as f64 / 100.0,
         disk_bytes: amount(Resource::Disk)?,
         addresses: amount(Resource::Addresses)?,

@@ -49,8 +49,8 @@ impl ComputeView<'_> {
         let measured = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
             sees(rights, server)
         });
-        let left = readiness::left_to_majority(self.hosting, |server| sees(rights, server));
-        let left = left.into_iter().map(|(reason, servers)| LeftToMajority {
+        let left_to_majority = readiness::left_to_majority(self.hosting, |server| sees(rights, server));
+        let left_to_majority = left_to_majority.into_iter().map(|(reason, servers)| LeftToMajority {
             reason: reason.name.into(),
             servers: names(servers.into_iter()),
             detail: reason.detail,
@@ -66,7 +66,7 @@ impl ComputeView<'_> {
         };
         let long_registrations = names(self.compute.servers().filter(has_long_registrations));
         Readiness {
-            left_to_majority: left.collect(),
+            left_to_majority: left_to_majority.collect(),
             long_registrations,
             open_to_fraud: self.open_to_fraud(|server| sees(rights, server)),
             ..self.shown_readiness(measured, cluster, rights)
@@ -244,7 +244,7 @@ impl ComputeView<'_> {
         let servers = Vec::from_iter(
             visible.map(|server| (server, self.compute.safety_under(&new_defaults, server))),
         );
-        let changes = |has_feature: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
+        let servers_whose_feature_changes = |has_feature: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
             let changed = servers.iter().filter(|(server, new)| {
                 has_feature(server, new) == gains && has_feature(server, &server.safety) != gains
             });
@@ -259,7 +259,7 @@ impl ComputeView<'_> {
         let is_backed_up = |server: &Server, safety: &EffectiveDefaults| {
             safety.backups.is_some() && server.profile.exclusion != BackupExclusion::Always
         };
-        let proofs = |gains: bool| {
+        let servers_whose_tests_change = |gains: bool| {
             let is_changing = new_defaults.restore_test_minutes.is_some() == gains
                 && self.compute.restore_test_cycle().is_some() != gains;
             names(
@@ -272,14 +272,14 @@ impl ComputeView<'_> {
         DefaultsEffect {
             log_index: None,
             defaults: shown_defaults(&new_defaults, is_chosen),
-            copied: changes(is_copied, true),
-            no_longer_copied: changes(is_copied, false),
-            failing_over: changes(fails_over, true),
-            no_longer_failing_over: changes(fails_over, false),
-            backed_up: changes(is_backed_up, true),
-            no_longer_backed_up: changes(is_backed_up, false),
-            proven: proofs(true),
-            no_longer_proven: proofs(false),
+            copied: servers_whose_feature_changes(is_copied, true),
+            no_longer_copied: servers_whose_feature_changes(is_copied, false),
+            failing_over: servers_whose_feature_changes(fails_over, true),
+            no_longer_failing_over: servers_whose_feature_changes(fails_over, false),
+            backed_up: servers_whose_feature_changes(is_backed_up, true),
+            no_longer_backed_up: servers_whose_feature_changes(is_backed_up, false),
+            proven: servers_whose_tests_change(true),
+            no_longer_proven: servers_whose_tests_change(false),
             mails_administrators: !is_chosen && *change != DefaultsChange::default(),
         }
     }
@@ -288,7 +288,7 @@ impl ComputeView<'_> {
     pub(crate) fn safety(self, server: &Server, reaches_all: bool) -> ServerSafety {
         let is_visible =
             |other: &&Server| reaches_all || other.profile.customer == server.profile.customer;
-        let others = |ids: &[ServerId]| {
+        let visible_names = |ids: &[ServerId]| {
             names(
                 ids.iter()
                     .filter_map(|id| self.compute.server(*id))
@@ -300,12 +300,12 @@ impl ComputeView<'_> {
                 .plans_of(server)
                 .filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, server)),
         );
-        let to_hosts = || {
+        let plans_to_hosts = || {
             plans
                 .iter()
                 .filter(|plan| plan.schedule.destination.is_host())
         };
-        let mode = to_hosts()
+        let mode = plans_to_hosts()
             .map(|plan| plan.failover_of(server))
             .min_by_key(|mode| *mode != FailoverMode::Automatic);
         let dataset = |to: &Destination| {
@@ -319,9 +319,9 @@ impl ComputeView<'_> {
             copy_every: server.profile.copy_every().to_string(),
             failover: server.profile.failover().name().into(),
             backup: server.profile.backup().to_string(),
-            apart_from: others(server.profile.apart_from()),
-            together_with: others(server.profile.together_with()),
-            copied_every_minutes: to_hosts().map(|plan| plan.cycle_of(server)).min(),
+            apart_from: visible_names(server.profile.apart_from()),
+            together_with: visible_names(server.profile.together_with()),
+            copied_every_minutes: plans_to_hosts().map(|plan| plan.cycle_of(server)).min(),
             taken_over: self
                 .compute
                 .is_shared(&server.place)

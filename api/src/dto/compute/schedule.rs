@@ -28,6 +28,7 @@ impl ComputeView<'_> {
             .collect()
     }
 
+    /// The host that receives the copies of all the job's servers; `None` if they go to several.
     fn only_target(self, plan: &ScheduleState) -> Option<HostId> {
         let selected = self.compute.servers().filter(|server| plan.selects(server));
         let mut hosts = selected.filter_map(|server| self.compute.copy_host(plan, server));
@@ -138,7 +139,7 @@ impl ComputeView<'_> {
             .then(|| plan.slots_after(self.now))
             .into_iter()
             .flatten();
-        let length = move |duration: Option<Duration>| {
+        let at_least_a_minute = move |duration: Option<Duration>| {
             duration.unwrap_or_default().max(Duration::from_secs(60))
         };
         let others = self.compute.plans().filter(|other| {
@@ -150,7 +151,7 @@ impl ComputeView<'_> {
                     .runs
                     .iter()
                     .rfind(|run| run.state() == RunState::Completed);
-                let duration = length(last.map(|run| self.run_duration(run)));
+                let duration = at_least_a_minute(last.map(|run| self.run_duration(run)));
                 let slots = other.slots_after(self.now.before(duration));
                 (
                     other.schedule.name.clone(),
@@ -166,7 +167,7 @@ impl ComputeView<'_> {
             .map(move |at| {
                 let overlaps = |other: &&(String, Duration, Vec<_>)| {
                     other.2.iter().any(|begin: &Timestamp| {
-                        *begin < at.after(length(duration)) && at < begin.after(other.1)
+                        *begin < at.after(at_least_a_minute(duration)) && at < begin.after(other.1)
                     })
                 };
                 (
@@ -201,7 +202,7 @@ impl ComputeView<'_> {
             .fold(finished_bytes, |sum, (bytes, _)| sum.saturating_add(bytes));
         // Transfers run in parallel, and the largest one measures the link best.
         let live = live.max_by_key(|(bytes, _)| *bytes);
-        let is_check_of_run = |task: &&Task| matches!(task.work, TaskKind::RestoreTest { point } if run.tasks.iter().any(|maker| maker.get() == point.get()));
+        let is_check_of_run = |task: &&Task| matches!(task.work, TaskKind::RestoreTest { point } if run.tasks.iter().any(|run_task| run_task.get() == point.get()));
         Run {
             id: run.id.to_string(),
             state: run.state().name().into(),

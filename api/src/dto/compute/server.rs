@@ -234,7 +234,7 @@ impl ComputeView<'_> {
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
     /// A point at a site counts only without one in the cluster, since no failover can use it.
     pub(crate) fn recovery_status(self, server: &decide::Server) -> Option<ServerRecovery> {
-        let plans = |is_to_site: bool| {
+        let replication_plans = |is_to_site: bool| {
             let replicating = self
                 .compute
                 .plans_of(server)
@@ -242,11 +242,11 @@ impl ComputeView<'_> {
             replicating.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let targets = BTreeSet::from_iter(
-            plans(false).filter_map(|plan| self.compute.copy_host(plan, server)),
+            replication_plans(false).filter_map(|plan| self.compute.copy_host(plan, server)),
         );
-        let sites = BTreeSet::from_iter(plans(true).filter_map(site_of));
+        let sites = BTreeSet::from_iter(replication_plans(true).filter_map(site_of));
         let replica = self.compute.replicas(server).next_back();
-        let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
+        let is_only_at_sites = replica.is_none() && replication_plans(false).next().is_none();
         let sent = sites
             .iter()
             .filter_map(|site| Some((*site, self.compute.last_sent_to(site, server.id)?)));
@@ -255,7 +255,7 @@ impl ComputeView<'_> {
         } else {
             None
         };
-        let goal = plans(is_only_at_sites)
+        let goal = replication_plans(is_only_at_sites)
             .map(|plan| plan.goal(server, self.now))
             .min();
         let newest = replica.or(sent.map(|(_, point)| point));

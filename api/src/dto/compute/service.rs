@@ -56,13 +56,13 @@ impl<'a> ComputeView<'a> {
     /// Whether this host has been without a leader for so long that a server's lease may have
     /// ended. A server that its gateway keeps on the network is shown as its host reports it.
     fn may_be_unplugged(self, server: &decide::Server) -> bool {
-        let is_seen =
+        let is_reported_by_host =
             || self.compute.is_kept_by_gateway(server) && self.health_of(server).is_some();
         server.is_on
             && self.is_stale_for(server)
             && self.compute.is_leased(server)
             && self.compute.has_lease(server)
-            && !is_seen()
+            && !is_reported_by_host()
     }
 
     fn is_stale_for(self, server: &decide::Server) -> bool {

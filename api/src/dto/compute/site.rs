@@ -118,7 +118,7 @@ impl<'a> ComputeView<'a> {
             (None, Some(_)) => PairingState::Invited,
             (None, None) => PairingState::Unpaired,
         };
-        let newest = || self.newest_points_of(&site.name);
+        let newest_points = || self.newest_points_of(&site.name);
         Site {
             name: site.name.clone(),
             role: dto::SiteRole::Source,
@@ -129,9 +129,9 @@ impl<'a> ComputeView<'a> {
             invited_until: invited_until.map(Time::from),
             quota_bytes: policy.quota_bytes,
             used_bytes: Some(self.compute.bytes_of_source(&site.name)),
-            newest_point_at: newest().map(|point| point.taken_at).max().map(Time::from),
+            newest_point_at: newest_points().map(|point| point.taken_at).max().map(Time::from),
             networks: self.networks_of_source(&site.name, policy),
-            servers: newest()
+            servers: newest_points()
                 .map(|point| self.server_of_source(point, policy))
                 .collect(),
             ..Site::default()

@@ -92,9 +92,9 @@ impl ComputeView<'_> {
 
     /// Lists the templates of all hosts. `this_host` handles the request.
     pub(crate) fn templates(self, this_host: HostId) -> TemplateList {
-        let surveys = hosts_for_servers(self.views)
+        let host_capabilities = hosts_for_servers(self.views)
             .filter_map(|host| self.compute.capabilities_of(host).ok());
-        let mut templates: Vec<_> = surveys
+        let mut templates: Vec<_> = host_capabilities
             .flat_map(|capabilities| &capabilities.templates)
             .collect();
         // Report a missing prerequisite only if no host can use the template.

@@ -58,8 +58,8 @@ impl<'a> ComputeView<'a> {
         let progress = progress.map(|(_, progress)| progress);
         let profile = task.profile.as_ref();
         let transfer = task.transfers().max_by_key(|transfer| transfer.rate.bytes);
-        let live = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
-        let sent = live.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
+        let live_transfer = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
+        let current_transfer = live_transfer.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
         let (failure, cancelled_by) = failure_and_canceller(task);
         let addresses = || {
             profile
@@ -121,14 +121,14 @@ impl<'a> ComputeView<'a> {
                 .map(|progress| progress.done_bytes)
                 .or_else(|| uploaded_bytes(task)),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
-            sync: sent.map(|(has_base, _)| {
+            sync: current_transfer.map(|(has_base, _)| {
                 if has_base {
                     SyncKind::Incremental
                 } else {
                     SyncKind::Full
                 }
             }),
-            rate: sent.map(|(_, rate)| transfer_rate(rate)),
+            rate: current_transfer.map(|(_, rate)| transfer_rate(rate)),
             fallback: fallback_reason
                 .as_deref()
                 .and_then(FallbackSentence::recognise)
@@ -254,6 +254,8 @@ pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) 
     )
 }
 
+/// Whether a deletion has completed without stopping the server, so that its volume is still on the
+/// host.
 fn leaves_volume(task: &decide::Task) -> bool {
     task.work == event::TaskKind::Delete
         && matches!(task.end, Some((_, TaskOutcome::Completed)))

@@ -82,7 +82,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
         .chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
     let free_name = default_names.find(|name| pools.iter().all(|pool| pool.name != *name));
     // A reinstalled host gets its servers back only in a pool of the old name.
-    let only = if awaited.len() == 1 {
+    let only_awaited_pool = if awaited.len() == 1 {
         awaited.first()
     } else {
         None
@@ -90,7 +90,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let former_name = awaited
         .iter()
         .find(|pool| is_at(pool, &path))
-        .or(only)
+        .or(only_awaited_pool)
         .map(|pool| pool.name.clone());
     answer.pool = name.or(former_name).or(free_name).unwrap_or_default();
     let command = RemoteCommand::AdoptPool {
@@ -158,8 +158,8 @@ async fn fetch_stored_servers(
         .await
         .map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
-    let is_ours = |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
-    holdings.retain(|stored| !(is_shared && is_ours(stored.server)));
+    let is_known_to_cluster = |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
+    holdings.retain(|stored| !(is_shared && is_known_to_cluster(stored.server)));
     holdings.retain(|stored| {
         compute.source_server(stored.server).is_none()
             && compute
@@ -421,7 +421,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     };
     spec.name = name.unwrap_or(spec.name);
     spec.memory_bytes = memory_bytes.unwrap_or(spec.memory_bytes);
-    let body = |command| CommandBody::compute(ComputeCommand::Remote(command));
+    let remote_body = |command| CommandBody::compute(ComputeCommand::Remote(command));
     // The server comes first: its labelled snapshots would become backups without it.
     if is_new_server {
         let nic = nic_for(
@@ -453,7 +453,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
                 server: Box::new(new),
             },
         };
-        index = write.submit(&app.ports, body(command)).await?;
+        index = write.submit(&app.ports, remote_body(command)).await?;
     }
     if left_behind {
         let command = CommandBody::compute(ComputeCommand::LeaveBehind {
@@ -482,7 +482,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         index = part
             .submit(
                 &app.ports,
-                body(RemoteCommand::AdoptPoints {
+                remote_body(RemoteCommand::AdoptPoints {
                     pool: place.clone(),
                     points: chunk.to_vec(),
                 }),

@@ -372,6 +372,7 @@ pub(super) fn dropped_in(
         .unwrap_or_default()
 }
 
+/// The names of the requested settings that the created server did not get.
 pub(super) fn dropped(
     requested: &ServerSpec,
     created: &ServerSpec,

@@ -61,11 +61,11 @@ fn find_servers(call: &Call, name_or_id: &[String]) -> Result<Vec<ServerId>, Api
     }
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
-    let visible = views
+    let visible_servers = views
         .compute
         .servers()
         .filter(|server| rights.reaches(&server.profile.customer));
-    let ids_by_name = BTreeMap::from_iter(visible.map(|server| (&server.profile.name, server.id)));
+    let ids_by_name = BTreeMap::from_iter(visible_servers.map(|server| (&server.profile.name, server.id)));
     name_or_id
         .iter()
         .map(|name_or_id| {

@@ -100,15 +100,15 @@ fn row(
                 Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
                 Some(_) | None => failed.problem.clone(),
             });
-    let is_held = certificate.limited_until() > Some(now);
-    let is_rate_limited = is_held
+    let is_domain_limited = certificate.limited_until() > Some(now);
+    let is_rate_limited = is_domain_limited
         || certificate
             .record
             .failed
             .as_ref()
             .is_some_and(CertificateFailed::is_rate_limited);
     let order_problem = order_problem.or_else(|| {
-        is_held.then(|| "a rate limit of the CA holds up new names of this domain".to_owned())
+        is_domain_limited.then(|| "a rate limit of the CA holds up new names of this domain".to_owned())
     });
     Some(types::Certificate {
         rate_limited: is_rate_limited,

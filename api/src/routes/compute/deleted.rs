@@ -214,7 +214,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     };
     waiting::until(&app, max_wait, is_done).await;
     let views = app.ports.reads.views();
-    let restored = kept_customer
+    let restored_servers = kept_customer
         .servers
         .keys()
         .filter_map(|id| views.compute.server(*id));
@@ -227,7 +227,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
         suspended: views.accounts.suspension(&name).is_some(),
         name,
         complete: is_done(&views),
-        servers: restored.map(|server| server.profile.name.clone()).collect(),
+        servers: restored_servers.map(|server| server.profile.name.clone()).collect(),
         left_out: left_out
             .map(|kept_customer| kept_customer.server.profile.name.clone())
             .collect(),

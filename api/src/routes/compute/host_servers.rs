@@ -134,8 +134,8 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     start_for_each(call, is_chosen, |compute_view, server| {
         // A forced takeover replaces one that waits for the lease of a silent host.
         let is_past_wait = |task: &Task| is_forced(task) || task.result_of(Step::Stop).is_some();
-        let is_enough = |task: &&Task| !force || compute_view.is_active(host) || is_past_wait(task);
-        if let Some(task) = compute_view.compute.takeover_of(server).filter(is_enough) {
+        let makes_new_task_needless = |task: &&Task| !force || compute_view.is_active(host) || is_past_wait(task);
+        if let Some(task) = compute_view.compute.takeover_of(server).filter(makes_new_task_needless) {
             return Ok(ServerAction::Follow(task.id));
         }
         if !server.is_on {
@@ -218,7 +218,7 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
 async fn start_for_each(
     call: Call,
     is_chosen: impl Fn(&Server) -> bool,
-    next: impl Fn(ComputeView<'_>, &Server) -> Result<ServerAction, ApiError>,
+    action_for: impl Fn(ComputeView<'_>, &Server) -> Result<ServerAction, ApiError>,
 ) -> Result<Response, ApiError> {
     let write = call.write()?;
     let app = call.app.clone();
@@ -242,15 +242,15 @@ async fn start_for_each(
     };
     servers.sort();
     for (_, name, id) in servers {
-        let next = {
+        let action = {
             let now = app.ports.reads.now();
             let views = app.ports.reads.views();
             let Some(server) = views.compute.server(id).filter(|server| is_chosen(server)) else {
                 continue;
             };
-            next(ComputeView::new(&views, now), server)
+            action_for(ComputeView::new(&views, now), server)
         };
-        tasks.start_or_skip(id, &name, next).await?;
+        tasks.start_or_skip(id, &name, action).await?;
     }
     respond::json(StatusCode::ACCEPTED, &tasks.finish())
 }

@@ -83,16 +83,16 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         server,
     } = call.json().await?;
     let mut form = quota.unwrap_or_default();
-    let short = short_name(&name);
-    let name_as_entered = (short != plain_name(&name)).then(|| name.clone());
+    let customer_name = short_name(&name);
+    let name_as_entered = (customer_name != plain_name(&name)).then(|| name.clone());
     form.display_name = display_name.or(form.display_name).or(name_as_entered);
     form.contact = contact.or(form.contact);
     form.note = note.or(form.note);
-    let mut parts = customer_parts(&short, form)?;
+    let mut parts = customer_parts(&customer_name, form)?;
     let steps = CommandSequence {
         app: call.app.clone(),
         write: call.write()?,
-        customer: short,
+        customer: customer_name,
     };
     let wants_jobs = server
         .as_ref()

@@ -288,13 +288,13 @@ fn changed_schedule(
             .split_once(':')
             .filter(|(_, minute)| minute.len() == 2)
             .ok_or_else(advice)?;
-        let below = |text: &str, limit: u16| {
+        let parse_below = |text: &str, limit: u16| {
             text.parse::<u16>()
                 .ok()
                 .filter(|number| *number < limit)
                 .ok_or_else(advice)
         };
-        schedule.start_minute = below(hour, 24)? * 60 + below(minute, 60)?;
+        schedule.start_minute = parse_below(hour, 24)? * 60 + parse_below(minute, 60)?;
     }
     Ok(schedule)
 }

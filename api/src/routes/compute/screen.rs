@@ -67,7 +67,8 @@ async fn relay(
     let forward_input = async {
         while let Some(Ok(message)) = from_client.next().await {
             if let Message::Binary(bytes) = message {
-                let _send_result = input.send(Frame::Data(bytes.into())).await;
+                // If the session has ended, its output says why.
+                let _ = input.send(Frame::Data(bytes.into())).await;
             }
         }
     };

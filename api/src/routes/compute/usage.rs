@@ -67,7 +67,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         return Err(crate::authorize::no_leader_error());
     }
     let is_open = context.view(|views| views.compute.usage().first_open(now) <= month);
-    let open = if is_open {
+    let open_days = if is_open {
         fetch_open_days(&app).await
     } else {
         BTreeMap::new()
@@ -82,13 +82,13 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
                 "is more than three years ago; only the log has it",
             ));
         }
-        let days = open
+        let days = open_days
             .iter()
             .flat_map(|(host, days)| days.unrecorded(*host, book));
-        let further = days
+        let unrecorded_rows = days
             .filter(|(day, _)| book.month_for(*day, now) == month)
             .flat_map(|(_, rows)| rows.to_vec());
-        let mut rows = book.month_with(month, further);
+        let mut rows = book.month_with(month, unrecorded_rows);
         // A name refers to the last customer that had it. The provider finds earlier ones in the
         // unfiltered list.
         let is_visible = |ServerUsage { subject, .. }: &ServerUsage| {
@@ -117,7 +117,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             .servers()
             .filter(|server| rights.reaches(&server.profile.customer))
             .map(|server| server.place.host);
-        let complete = closed || hosts.all(|host| open.contains_key(&host));
+        let complete = closed || hosts.all(|host| open_days.contains_key(&host));
         Ok(with_rows(
             &views.compute,
             month,

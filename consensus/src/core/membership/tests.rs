@@ -26,24 +26,24 @@ fn members(voters: &[u64], learners: &[u64]) -> ConfState {
     ConfState::new(hosts::<Vec<_>>(voters), hosts::<Vec<_>>(learners))
 }
 
-/// Takes steps until there is none. All hosts respond and have caught up, except `asleep`.
+/// Takes steps until there is none. All hosts respond and have caught up, except `silent_hosts`.
 fn run(
     desired: &Desired,
     start: ConfState,
     leader: u64,
-    asleep: &[u64],
+    silent_hosts: &[u64],
 ) -> (ConfState, HostId, Vec<Step>) {
     let mut members = start;
     let mut leader = host(leader);
     let mut steps = Vec::new();
     loop {
-        let awake = |host: &HostId| !asleep.contains(&host.get());
+        let responding = |host: &HostId| !silent_hosts.contains(&host.get());
         let active: BTreeSet<_> = members
             .voters
             .iter()
             .chain(&members.learners)
             .copied()
-            .filter(awake)
+            .filter(responding)
             .collect();
         // There is no progress for the leader itself.
         let others = members
@@ -51,8 +51,8 @@ fn run(
             .iter()
             .copied()
             .filter(|host| *host != leader);
-        let caught_up: BTreeSet<_> = others.filter(awake).collect();
-        let successors: Vec<_> = members.voters.iter().copied().filter(awake).collect();
+        let caught_up: BTreeSet<_> = others.filter(responding).collect();
+        let successors: Vec<_> = members.voters.iter().copied().filter(responding).collect();
         let input = PlannerInput {
             leader,
             members: &members,
@@ -75,9 +75,9 @@ fn run(
                     "the leader loses its own vote"
                 );
                 members = members_after(members, &entry(change));
-                let awake = members.voters.iter().filter(|host| awake(host)).count();
+                let responding = members.voters.iter().filter(|host| responding(host)).count();
                 assert!(
-                    members.voters.len() < 2 * awake,
+                    members.voters.len() < 2 * responding,
                     "{change:?} leaves {members:?} without a majority"
                 );
             }

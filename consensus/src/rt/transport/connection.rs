@@ -280,7 +280,9 @@ fn offers(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
 /// The client after the handshake.
 enum AcceptedClient {
     Peer(HostId, Hello),
+    /// A host without a certificate, which wants to join.
     Anonymous,
+    /// A member that renews its certificate, which may have expired.
     Late(HostId),
 }
 
@@ -500,7 +502,7 @@ async fn run(
         ended = transmit(shared, &link, &mut writer) => ended,
         ended = until_unwanted(shared, host, Some(incarnation)) => ended,
     };
-    let current = shared.unregister(host, &link);
+    let was_current = shared.unregister(host, &link);
     link.close();
     // The connection ends, whether closing succeeds or not.
     let _ = timeout(CLOSE_TIME, writer.shutdown()).await;
@@ -512,7 +514,7 @@ async fn run(
         shared.deliver(host, PeerInput::Twin(sign)).await;
     }
     // A connection over another path may have come while this one was closing.
-    if current && !shared.lock_links().contains_key(&host) {
+    if was_current && !shared.lock_links().contains_key(&host) {
         shared.deliver(host, PeerInput::Disconnected).await;
     }
 }

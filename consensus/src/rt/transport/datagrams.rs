@@ -21,8 +21,8 @@ use tokio::time::sleep;
 
 use super::{ACCEPT_PAUSE, PeerSender, Shared};
 
-/// Maximum size of a payload. With its headers, it fits the smallest packet that IPv6 never
-/// fragments (RFC 8200, section 5).
+/// Maximum size of a payload. With its headers (40 bytes for IPv6, 8 for UDP) and the 16-byte
+/// authentication tag, it fits the smallest packet that IPv6 never fragments (RFC 8200, section 5).
 pub const MAX_DATAGRAM: usize = 1_280 - 40 - 8 - HEADER_BYTES - 16;
 
 /// The size of the header: the sender's id and the datagram's number.

@@ -122,6 +122,7 @@ impl Paths {
             .unwrap_or(configured)
     }
 
+    /// Records the remote address of a connection over a fallback address; `None` forgets it.
     pub(super) fn set_detour(&self, host: HostId, far_end: Option<IpAddr>) {
         let detours = &mut self.lock().detours;
         match far_end {

@@ -197,6 +197,8 @@ impl Probe {
         frames
     }
 
+    /// Whether the gateway has been missing probes for so long that other signs of a working uplink
+    /// are sought.
     pub(super) fn is_in_doubt(&self, now: Duration) -> bool {
         self.gateway
             .unanswered_probes

@@ -56,7 +56,7 @@ struct SipCheck {
     has_answered: bool,
     /// The round that waits for its answer.
     round: Option<Round>,
-    /// When the last round ended, and its number in [`FIRST_PAUSES`].
+    /// When the last round ended, and the index in [`FIRST_PAUSES`] of the pause that follows it.
     ended: Option<(Duration, usize)>,
 }
 
@@ -72,13 +72,13 @@ impl SipCheck {
         {
             return false;
         }
-        let Some((ended_at, number)) = self.ended else {
+        let Some((ended_at, pause_index)) = self.ended else {
             return true;
         };
         let uses_first_pauses =
-            number == 0 || !self.has_answered || self.is_in_doubt_after_answering();
+            pause_index == 0 || !self.has_answered || self.is_in_doubt_after_answering();
         let pause = if uses_first_pauses {
-            FIRST_PAUSES.get(number).unwrap_or(&QUIET_PAUSE)
+            FIRST_PAUSES.get(pause_index).unwrap_or(&QUIET_PAUSE)
         } else {
             &QUIET_PAUSE
         };
@@ -86,13 +86,13 @@ impl SipCheck {
     }
 
     fn end_round(&mut self, now: Duration) {
-        let number = match self.ended {
+        let pause_index = match self.ended {
             None => 0,
             Some(_) if self.has_answered && self.status == ServerStatus::Healthy => 1,
-            Some((_, number)) => number.saturating_add(1),
+            Some((_, pause_index)) => pause_index.saturating_add(1),
         };
         self.round = None;
-        self.ended = Some((now, number));
+        self.ended = Some((now, pause_index));
     }
 }
 

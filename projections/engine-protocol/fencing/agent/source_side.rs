@@ -115,11 +115,11 @@ impl SourceSide {
     ) -> Option<AgentAction> {
         let rank = |local: &LocalServer| {
             let server = self.servers.get(&local.server)?;
-            let questions = server.listening?.questions;
+            let probes_sent = server.listening?.questions;
             let is_claimed = now < local.gate.claimed_at + ASK_INTERVAL;
             let is_due =
-                questions < DUPLICATE_PROBES && !is_claimed && server.has_waited_for_answer(now);
-            is_due.then_some((Reverse(questions), server.asked_at))
+                probes_sent < DUPLICATE_PROBES && !is_claimed && server.has_waited_for_answer(now);
+            is_due.then_some((Reverse(probes_sent), server.asked_at))
         };
         let (_, next) = local_servers
             .iter()

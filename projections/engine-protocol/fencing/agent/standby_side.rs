@@ -177,6 +177,7 @@ pub(super) struct StandbySide {
 }
 
 impl StandbySide {
+    /// Replaces the list of watched servers, and keeps what is known of those that stay.
     pub(super) fn order(&mut self, watched: &[WatchedServer], now: Duration) {
         let mut old_servers = std::mem::take(&mut self.servers);
         for order in watched {
@@ -318,7 +319,7 @@ impl StandbySide {
         };
         let mut notices: BTreeMap<(String, NoticeKind, HostId), Vec<(ServerId, Epoch)>> =
             BTreeMap::new();
-        let mut is_dense = false;
+        let mut has_dense_claims = false;
         for server in self.servers.values_mut() {
             let WatchedServer {
                 server: server_id,
@@ -329,7 +330,7 @@ impl StandbySide {
             } = server.order;
             let claim = server.claim(now);
             let is_counting = server.claims.is_some() && !server.is_fenced();
-            is_dense |= is_counting;
+            has_dense_claims |= is_counting;
             let notice = match claim {
                 Some(notice) if is_ask_due || (is_claim_due && is_counting) => {
                     (notice, epoch.next())
@@ -346,13 +347,13 @@ impl StandbySide {
             AgentAction::Send(network, Frame::Notice(notice, host, servers))
         };
         actions.extend(notices.into_iter().map(frame));
-        is_dense
+        has_dense_claims
     }
 
-    /// Records an answer for the servers that match `is_meant`.
+    /// Records an answer for the servers for which `is_match` is true.
     pub(super) fn answered(
         &mut self,
-        is_meant: impl Fn(&WatchedServer) -> bool,
+        is_match: impl Fn(&WatchedServer) -> bool,
         answered_by: AnsweredBy,
         now: Duration,
     ) {
@@ -361,7 +362,7 @@ impl StandbySide {
             .servers
             .values_mut()
             .filter(|server| server.order.mode != WatchMode::Replace);
-        for server in candidates.filter(|server| is_meant(&server.order)) {
+        for server in candidates.filter(|server| is_match(&server.order)) {
             server.count_silence_from(now);
             server.answer = Some((now, answered_by));
             if answered_by == AnsweredBy::Agent {

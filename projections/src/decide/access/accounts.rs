@@ -367,6 +367,8 @@ impl Accounts {
         self.move_member(&left, &joined);
     }
 
+    /// Moves a user from the customers `left` to the customers `joined` in the counts. A count that
+    /// reaches zero is removed.
     fn move_member(&mut self, left: &[String], joined: &[String]) {
         for name in left {
             if let Some(count @ 2..) = self.members.remove(name) {

@@ -1,10 +1,9 @@
 //! Access control: users, roles, customers, API tokens and sessions, and the rules that change
 //! them.
 //!
-//! [`Accounts`] is the state, folded from the log. [`Rights`] says what one caller may do. A caller
-//! *reaches* a customer if it has access to that customer's objects; all other objects are reported
-//! as not found. Nothing is allowed by default, and the leader repeats the checks of the host that
-//! took the request.
+//! [`Accounts`] is the state, folded from the log. [`Rights`] says what one caller may do. Objects
+//! of customers to which a caller has no access are reported as not found. Nothing is allowed by
+//! default, and the leader repeats the checks of the host that took the request.
 
 pub(super) mod accounts;
 pub(super) mod api_tokens;

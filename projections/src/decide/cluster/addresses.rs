@@ -39,7 +39,7 @@ pub(in crate::decide) fn report(
         .map(canonical)
         .filter(|address| old_addresses.contains(address) || is_free(address));
     let mut addresses = BTreeSet::from_iter(accepted.take(MAX_ADDRESSES_OF_HOST));
-    let mut new = Vec::from_iter(
+    let mut added_ipv4 = Vec::from_iter(
         addresses
             .difference(&old_addresses)
             .copied()
@@ -49,8 +49,8 @@ pub(in crate::decide) fn report(
     // An address with forwards stays until another one replaces it.
     for old in Vec::from_iter(old_addresses.difference(&addresses).copied()) {
         if compute.servers_behind(old).next().is_some() {
-            new.sort_by_key(|new| is_private(*new) == is_private(old));
-            match new.pop() {
+            added_ipv4.sort_by_key(|new| is_private(*new) == is_private(old));
+            match added_ipv4.pop() {
                 Some(new) => changed.push(AddressChange { old, new }),
                 None => drop(addresses.insert(old)),
             }

@@ -575,6 +575,7 @@ fn enrol_and_release(model: &Model, enrolled: HostEnrolled, now: Timestamp) -> V
     [vec![Event::Host(HostEvent::Enrolled(enrolled))], released].concat()
 }
 
+/// The events that lift the blocks of these addresses, which now belong to a host.
 pub(super) fn release_events(model: &Model, addresses: &[IpAddr], now: Timestamp) -> Vec<Event> {
     let blocked = addresses
         .iter()

@@ -105,6 +105,7 @@ impl Calendar {
     /// The first moment of a day. It is found by searching, since some zones skip or repeat
     /// midnight.
     pub fn start_of(self, day: Day) -> Timestamp {
+        // 96 quarters of an hour make a day.
         let day_before = Timestamp::from_seconds(u64::from(day.before(1).0) * SECONDS_A_DAY);
         let mut moments = (0..2 * 96).map(|quarters| day_before.after(QUARTER_HOUR * quarters));
         moments

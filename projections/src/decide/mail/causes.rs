@@ -197,9 +197,9 @@ fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<Messag
     {
         // The source is erasable attack data and must not be in the queued event, so attacks
         // without a block are grouped by their victim.
-        let is_unrecorded =
+        let is_worth_a_mail =
             !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
-        if is_unrecorded {
+        if is_worth_a_mail {
             causes.push((0, attack.victim));
         }
     }

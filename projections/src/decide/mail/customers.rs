@@ -213,10 +213,10 @@ pub(super) fn attack_mail(
             .iter()
             .filter(move |(mailed_at, _)| at.since(*mailed_at) < window)
     };
-    let is_unrecorded = is_reblocked
+    let is_worth_a_mail = is_reblocked
         || (!model.verdict(attack.source, at).drops()
             && within(REPEAT_AFTER).all(|(_, mailed)| *mailed != group));
-    if !is_unrecorded
+    if !is_worth_a_mail
         || RATE_LIMITS
             .iter()
             .any(|(max_mails, window)| *max_mails <= within(*window).count())

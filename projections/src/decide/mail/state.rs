@@ -146,12 +146,12 @@ impl Mail {
             .into_iter()
             .find(|days| until.since(now) <= length(*days))?;
         // A token that is valid for a week does not get the 14-day warning on its first day.
-        let is_unrecorded = length(days) + length(1) <= until.since(token.created_at)
+        let is_due = length(days) + length(1) <= until.since(token.created_at)
             && self
                 .warned
                 .get(&token.id)
                 .is_none_or(|(last, _)| days < *last);
-        is_unrecorded.then(|| Topic::TokenEnds {
+        is_due.then(|| Topic::TokenEnds {
             token: token.id,
             name: token.name.clone(),
             until,

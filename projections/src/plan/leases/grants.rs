@@ -81,28 +81,28 @@ impl Lists {
                 _ => lists.revoked.push(server.id),
             }
         }
-        let left = || {
+        let leftover = || {
             compute
                 .leftovers()
-                .map(|(left, _)| left)
-                .filter(|left| left.place.host == host)
+                .map(|(leftover, _)| leftover)
+                .filter(|leftover| leftover.place.host == host)
         };
-        let was_taken_over = |left: &&Leftover| {
+        let was_taken_over = |leftover: &&Leftover| {
             matches!(
-                left.remains,
+                leftover.remains,
                 LeftoverKind::Diverged(..) | LeftoverKind::Attachment(_)
             )
         };
         lists
             .revoked
-            .extend(left().filter(was_taken_over).map(|left| left.server));
+            .extend(leftover().filter(was_taken_over).map(|leftover| leftover.server));
         // An ended lease would stay for ever, and block the first start if the server came back.
         let has_left = |server: &&Server| {
             server
                 .former_place
                 .as_ref()
                 .is_some_and(|place| place.host == host)
-                && left().all(|left| left.server != server.id)
+                && leftover().all(|leftover| leftover.server != server.id)
                 && arriving().all(|task| task.server() != Some(server.id))
         };
         lists

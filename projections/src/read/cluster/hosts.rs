@@ -204,7 +204,7 @@ impl HostRow {
             outcome,
             detail,
         } = tested;
-        let passed = match outcome {
+        let last_passed = match outcome {
             TestOutcome::Passed => Some(at),
             TestOutcome::Unanswered | TestOutcome::Unprotected | TestOutcome::SilentAfterwards => {
                 self.tests.get(system).and_then(|before| before.passed)
@@ -215,7 +215,7 @@ impl HostRow {
             outcome: *outcome,
             detail: detail.clone(),
             at,
-            passed,
+            passed: last_passed,
         };
         self.tests.insert(*system, test);
         self.tests

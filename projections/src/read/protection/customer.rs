@@ -264,7 +264,7 @@ impl<'a> CustomerView<'a> {
     /// Whether the answering host drops what a phone sends to the customer's system with these
     /// addresses. It is the outcome of [`Self::ruling`] for the phone's own port, on a host that
     /// does not only watch.
-    pub fn drops(&self, phone: SocketAddr, system: &[IpAddr], here: &LocalFacts) -> bool {
+    pub fn drops(&self, phone: SocketAddr, system: &[IpAddr], local_facts: &LocalFacts) -> bool {
         let address = canonical(phone.ip());
         let rows = self
             .views
@@ -279,13 +279,13 @@ impl<'a> CustomerView<'a> {
                     .is_hit_by(row, SocketAddr::new(address, phone.port()))
             });
         let only_watches = self.views.settings.current().mode == EnforcementMode::Watch
-            || here.opened.is_some()
-            || here.exclusion.is_some();
-        !only_watches && self.outcome(address, &Vec::from_iter(rows), here).drops()
+            || local_facts.opened.is_some()
+            || local_facts.exclusion.is_some();
+        !only_watches && self.outcome(address, &Vec::from_iter(rows), local_facts).drops()
     }
 
     /// What applies to an address. `here` adds the facts that only the answering host knows.
-    pub fn ruling(&self, address: IpAddr, here: &LocalFacts) -> Ruling {
+    pub fn ruling(&self, address: IpAddr, local_facts: &LocalFacts) -> Ruling {
         let address = canonical(address);
         let rows = Vec::from_iter(
             self.views
@@ -303,7 +303,7 @@ impl<'a> CustomerView<'a> {
         let cause = strongest.map(|row| self.cause(row));
         Ruling {
             address,
-            outcome: self.outcome(address, &rows, here),
+            outcome: self.outcome(address, &rows, local_facts),
             cause,
         }
     }
@@ -428,7 +428,7 @@ impl<'a> CustomerView<'a> {
 
     /// What happens to an address's packets. The cases are checked in the order of the kernel's
     /// rules.
-    fn outcome(&self, address: IpAddr, rows: &[DenylistRow<'_>], here: &LocalFacts) -> Outcome {
+    fn outcome(&self, address: IpAddr, rows: &[DenylistRow<'_>], local_facts: &LocalFacts) -> Outcome {
         match verdict(&self.views.held(address, None, self.now)) {
             Verdict::NeverBlocked(_) | Verdict::Allowed { .. } => return Outcome::Open,
             Verdict::Denied { .. } => return Outcome::DeniedByProvider,
@@ -451,10 +451,10 @@ impl<'a> CustomerView<'a> {
                 .filter_map(|row| row.until)
                 .max()
         };
-        let country = if here.is_known_source {
+        let country = if local_facts.is_known_source {
             None
         } else {
-            here.country
+            local_facts.country
         };
         let provider_geo = &self.views.settings.current().geo;
         let outcomes = [
@@ -465,7 +465,7 @@ impl<'a> CustomerView<'a> {
             country
                 .filter(|country| self.lists.geo.drops(*country))
                 .map(Outcome::CountryDenied),
-            (here.feeds.is_some() && !here.is_known_source).then_some(Outcome::OnBlocklist),
+            (local_facts.feeds.is_some() && !local_facts.is_known_source).then_some(Outcome::OnBlocklist),
             country
                 .filter(|country| provider_geo.drops(*country))
                 .map(Outcome::CountryDeniedByProvider),

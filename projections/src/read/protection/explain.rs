@@ -102,23 +102,23 @@ impl ReadModels {
         &self,
         address: IpAddr,
         port: Option<u16>,
-        here: LocalFacts,
+        local_facts: LocalFacts,
         now: Timestamp,
     ) -> Explanation<'_> {
         let address = canonical(address);
-        let country_access = match here
+        let country_access = match local_facts
             .country
             .filter(|country| self.settings.current().geo.drops(*country))
         {
             None => CountryAccess::Open,
-            Some(_) if here.is_known_source => CountryAccess::Exempt,
+            Some(_) if local_facts.is_known_source => CountryAccess::Exempt,
             Some(_) => CountryAccess::Closed(IpNet::from(address)),
         };
         let blocks = Vec::from_iter(self.denylist.rows_of(address, now));
         let rules = AddressRules {
-            feeds: here.feeds,
+            feeds: local_facts.feeds,
             country_access,
-            is_known_here: here.is_known_source,
+            is_known_here: local_facts.is_known_source,
             ..self.held(address, port, now)
         };
         let ruling = self.ruling_with(
@@ -152,7 +152,7 @@ impl ReadModels {
             now,
             ruling,
             mode: self.settings.current().mode,
-            here,
+            here: local_facts,
             country_access,
             blocks,
             allowed,

@@ -210,11 +210,11 @@ impl DenylistView {
                 block.detail.log_index,
             );
         }
-        let is_sheltered = !self.blocks.blocks(address).is_empty() && self.is_allowed(address);
+        let is_allowlisted = !self.blocks.blocks(address).is_empty() && self.is_allowed(address);
         set(
             &mut self.order.allowed_blocked_addresses,
             address,
-            is_sheltered,
+            is_allowlisted,
         );
     }
 
@@ -269,11 +269,11 @@ impl DenylistView {
     fn recompute_overrides(&mut self, network: &IpNet) {
         let addresses: Vec<IpAddr> = self.blocks.addresses_within(network).collect();
         for address in addresses {
-            let is_sheltered = self.is_allowed(address);
+            let is_allowlisted = self.is_allowed(address);
             set(
                 &mut self.order.allowed_blocked_addresses,
                 address,
-                is_sheltered,
+                is_allowlisted,
             );
         }
         let denied = self.denied.within(network, BEFORE_ANY_END);
@@ -324,7 +324,7 @@ impl DenylistView {
             .iter()
             .take_while(|(until, _)| *until <= now)
             .map(|(_, key)| *key);
-        let sheltered = order.allowed_blocked_addresses.iter().flat_map(|address| {
+        let allowlisted = order.allowed_blocked_addresses.iter().flat_map(|address| {
             let blocks = self.blocks.blocks(*address).iter();
             let allowed = blocks.filter(|block| !self.drops(*address, block, now));
             allowed.map(|block| BlockKey::of_block(*address, block))
@@ -334,7 +334,7 @@ impl DenylistView {
             let is_in_force = self.is_in_force(*network, denied.by, now);
             (!is_in_force).then(|| BlockKey::of_denied(*network, denied))
         });
-        let hidden = ended.chain(sheltered).chain(overridden);
+        let hidden = ended.chain(allowlisted).chain(overridden);
         let hidden = hidden.filter_map(|key| Some((self.row(key)?.since, key)));
         let later = order.rows.added_after(as_of)?;
         let later =
@@ -342,7 +342,8 @@ impl DenylistView {
         order.rows.page(hidden.chain(later), page)
     }
 
-    /// A page of the denylist, as [`DenylistView::newest`].
+    /// A page of the denylist, newest first, without rows of entries after `as_of`. `None` if that
+    /// needs a search.
     pub(super) fn newest_denied(
         &self,
         page: Page,
@@ -370,7 +371,8 @@ impl DenylistView {
             .page(self.denied.ended(now).filter_map(since).chain(later), page)
     }
 
-    /// A page of the allowlist, as [`DenylistView::newest`].
+    /// A page of the allowlist, newest first, without rows of entries after `as_of`. `None` if that
+    /// needs a search.
     pub(super) fn newest_allowed(
         &self,
         page: Page,

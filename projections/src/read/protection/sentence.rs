@@ -461,7 +461,8 @@ const fn what_an_outgoing_attack_shows(evidence: Evidence) -> &'static str {
     }
 }
 
-/// The event of such an attack does not say whether its source was exempt at that time.
+/// Explains why password guessing led to no block. The attack's event does not say whether its
+/// source was exempt at that time, so the text names both possible reasons.
 pub(in crate::read) const fn why_guessing_is_not_blocked(evidence: Evidence) -> &'static str {
     match evidence {
         Evidence::Unproven => {

@@ -13,11 +13,11 @@ pub(in crate::servers) const HOST_WAIT: Duration = Duration::from_secs(20);
 impl Engine {
     /// Starts the servers that no other host could have, unless the host has come up.
     pub(super) fn start_without_host(&mut self, ceph: &mut Ceph, now: Duration) {
-        let since = self
+        let waiting_since = self
             .awaits_host
             .as_mut()
-            .map(|since| *since.get_or_insert(now));
-        if since.is_some_and(|since| since + HOST_WAIT <= now) {
+            .map(|waiting_since| *waiting_since.get_or_insert(now));
+        if waiting_since.is_some_and(|waiting_since| waiting_since + HOST_WAIT <= now) {
             self.awaits_host = None;
             for server in self
                 .startable
@@ -44,7 +44,7 @@ impl Engine {
         let is_wanted = |startable: &Startable| {
             with_copies || !matches!(startable.exclusivity, Exclusivity::Standby(..))
         };
-        let is_new = |startable: &Startable| {
+        let is_not_borrowed = |startable: &Startable| {
             self.borrowed
                 .iter()
                 .all(|borrowed| borrowed.epoch_token.server != startable.epoch_token.server)
@@ -52,7 +52,7 @@ impl Engine {
         let servers = self
             .startable
             .iter()
-            .filter(|startable| is_wanted(startable) && is_new(startable))
+            .filter(|startable| is_wanted(startable) && is_not_borrowed(startable))
             .chain(&self.borrowed);
         let servers = Vec::from_iter(servers.cloned());
         servers

@@ -71,10 +71,10 @@ impl Ceph {
             .entry(epoch_token.server)
             .or_insert((host, epoch_token.epoch));
         *claim = (host, claim.1.max(epoch_token.epoch));
-        let others = self.clients.extract_if(.., |client| {
+        let fenced_clients = self.clients.extract_if(.., |client| {
             client.0 == epoch_token.server && client.1 != host && !self.has_no_fence
         });
-        Ok(others
+        Ok(fenced_clients
             .map(|(_, host, client)| format!("h{host}/{client:?}"))
             .collect())
     }

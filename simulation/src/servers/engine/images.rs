@@ -85,6 +85,7 @@ impl Engine {
         Ok(EngineResponse::Done)
     }
 
+    /// Records a server's image as this host's and mounts it. A fenced mount is dropped first.
     pub(super) fn attach(
         &mut self,
         ceph: &mut Ceph,
@@ -192,12 +193,12 @@ impl Engine {
         if ceph.stalled.contains(&self.host) {
             return;
         }
-        let dead = self
+        let fenced = self
             .images
             .keys()
             .copied()
             .filter(|server| self.is_dead(ceph, *server));
-        for server in Vec::from_iter(dead) {
+        for server in Vec::from_iter(fenced) {
             self.disconnect(server);
         }
     }

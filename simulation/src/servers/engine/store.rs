@@ -71,6 +71,7 @@ impl Store {
         self.drafts.remove(&server);
     }
 
+    /// Removes all of a server's data, including its snapshots.
     pub(super) fn forget(&mut self, server: ServerId) {
         self.volumes.retain(|key, _| key.0 != server);
         self.drafts.remove(&server);

@@ -36,6 +36,7 @@ impl Engine {
             .collect()
     }
 
+    /// Records the pool as the server's current one, if it has none or this was its second one.
     pub(super) fn record_use(&mut self, epoch_token: EpochToken, pool: &str) {
         let record = self.records.entry(epoch_token.server).or_default();
         if record.volume.is_none() || record.second.as_deref() == Some(pool) {
@@ -68,6 +69,7 @@ impl Engine {
         }
     }
 
+    /// Refuses if a local volume of the server is in this pool, or is not recorded.
     pub(super) fn check_vacant(
         &mut self,
         ceph: &mut Ceph,

@@ -454,7 +454,7 @@ impl Cluster {
     }
 
     fn report_sip(&mut self) {
-        let is_news = |server: &&Server| {
+        let is_unreported = |server: &&Server| {
             self.site.phones.speaks_sip
                 && self.follows(server.place.host)
                 && self.state().sip_port(server.id).is_none()
@@ -462,7 +462,7 @@ impl Cluster {
         for (host, id) in Vec::from_iter(
             self.state()
                 .servers()
-                .filter(is_news)
+                .filter(is_unreported)
                 .map(|server| (server.place.host, server.id)),
         ) {
             self.report_from(
@@ -485,14 +485,14 @@ impl Cluster {
             let Some(broken) = self.machines.get(&host).map(|machine| &machine.faults) else {
                 continue;
             };
-            let known = self
+            let reported_faults = self
                 .state()
                 .faults_of(host)
                 .map(|(fault, _)| fault)
                 .filter(|fault| **fault != HostFault::Stalled);
             let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
-            let others = known.chain(broken).filter(|fault| !is_uplink(fault));
-            let reports = others.filter_map(|fault| {
+            let other_faults = reported_faults.chain(broken).filter(|fault| !is_uplink(fault));
+            let reports = other_faults.filter_map(|fault| {
                 self.state()
                     .fault_report(host, fault.clone(), broken.contains(fault))
             });

@@ -5,6 +5,7 @@ use projections::decide::{
     BatchCommand, ComputeCommand as Asked, CustomerCommand, RemoteCommand, RoutingCommand,
 };
 
+// The values of the table below: `DRAWN`, or the reason why no step draws the command.
 const DRAWN: Option<&str> = None;
 const REPORT: Option<&str> = Some("hosts send it, and no person");
 const NO_SERVER: Option<&str> = Some("it changes no server, no copy and no address");

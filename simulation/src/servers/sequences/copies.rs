@@ -32,14 +32,14 @@ impl World {
     fn any_schedule(
         &self,
         choice: &mut Choice,
-        suits: impl Fn(&Destination) -> bool,
+        is_suitable: impl Fn(&Destination) -> bool,
     ) -> Option<Schedule> {
         let schedules = self
             .source
             .state()
             .plans()
             .map(|plan| &plan.schedule)
-            .filter(|schedule| suits(&schedule.destination));
+            .filter(|schedule| is_suitable(&schedule.destination));
         choice
             .among(schedules, |schedule| schedule.name.clone())
             .cloned()

@@ -293,12 +293,12 @@ impl World {
 
     /// Loses all hosts but one, which continues alone.
     pub(super) fn recover(&mut self, choice: &mut Choice) -> Option<()> {
-        let is_left = |host| self.source.is(host, |machine| machine.power != Power::Gone);
+        let still_exists = |host| self.source.is(host, |machine| machine.power != Power::Gone);
         let survivor = choice.among(
             self.source
                 .members()
                 .into_iter()
-                .filter(|host| is_left(*host)),
+                .filter(|host| still_exists(*host)),
             |host| host.get(),
         )?;
         (self.source.members().len() > 1).then_some(())?;

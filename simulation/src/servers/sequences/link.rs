@@ -140,6 +140,7 @@ impl World {
         self.link.up_since.is_some() && self.source.is(host, |machine| machine.is_connected())
     }
 
+    /// Answers the source's queries and remote steps, and polls the site when that is due.
     pub(super) fn serve_link(&mut self) {
         let is_up = !self.link.is_cut
             && self

@@ -61,14 +61,14 @@ impl World {
     }
 
     fn is_wanted(&self, server: &Server) -> bool {
-        let here = (Side::Source, server.id);
-        let there = (Side::Site, other_id(server.id));
+        let at_source = (Side::Source, server.id);
+        let at_site = (Side::Site, other_id(server.id));
         let desired_power = if self.source.state().taken_over_by(server.id).is_some() {
-            self.desired_power_of(there)
+            self.desired_power_of(at_site)
         } else {
-            self.desired_power_of(here)
+            self.desired_power_of(at_source)
         };
-        desired_power == DesiredPower::On && !self.is_suspended(here) && !self.is_deleted(here)
+        desired_power == DesiredPower::On && !self.is_suspended(at_source) && !self.is_deleted(at_source)
     }
 
     fn runs_at_home(&self, id: ServerId) -> bool {

@@ -95,6 +95,7 @@ pub(super) struct Judge {
 }
 
 impl World {
+    /// Records the first violation of each check.
     pub(super) fn find(&mut self, check: Check, detail: String) {
         if !self.judge.verdict.findings.contains_key(&check) {
             self.judge

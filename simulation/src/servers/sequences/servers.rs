@@ -280,6 +280,7 @@ impl World {
         Some(())
     }
 
+    /// Changes a server's name or MAC address.
     pub(super) fn change(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let mac = Mac([2, 0, 0, 0, 0, 1 + choice.prng.bytes::<1>()[0] % 3]);
@@ -402,9 +403,9 @@ impl World {
         let (side, server) = choice.any_server(self)?;
         let is_on = choice.chance_per_mille(700);
         // Trunks that are on already are restricted instead.
-        let is_open =
+        let is_unrestricted =
             messages::has_trunks(&server.profile.options) && !server.profile.is_home_only();
-        let is_home = is_on && is_open && side == Side::Source;
+        let should_restrict = is_on && is_unrestricted && side == Side::Source;
         let is_restricted =
             messages::has_trunks(&server.profile.options) && server.profile.is_home_only();
         if is_on && is_restricted && side == Side::Source {
@@ -415,7 +416,7 @@ impl World {
                 .ok()
                 .map(drop);
         }
-        let choice = if is_home {
+        let choice = if should_restrict {
             "home --home-country DE"
         } else if is_on {
             "on"
@@ -427,14 +428,14 @@ impl World {
         self.ask(
             side,
             &line,
-            if is_home {
+            if should_restrict {
                 messages::restrict(server.id)
             } else {
                 messages::set_trunks(server.id, is_on)
             },
         )
         .ok()?;
-        self.note_restriction((side, server.id), is_home);
+        self.note_restriction((side, server.id), should_restrict);
         // A user who decides about a server's trunks has reviewed its accounts.
         self.give_own_trunk((side, server.id));
         Some(())
@@ -519,12 +520,12 @@ impl World {
         let servers = Vec::from_iter(state.servers().map(|server| server.id));
         // A batch cannot start the other servers, and stopping them does not decide whether they
         // should run later.
-        let is_free = |id: &ServerId| {
+        let is_controllable = |id: &ServerId| {
             !self.is_suspended((side, *id))
                 && !self.is_deleted((side, *id))
                 && state.taken_over_by(*id).is_none()
         };
-        let free = Vec::from_iter(servers.iter().copied().filter(is_free));
+        let controllable = Vec::from_iter(servers.iter().copied().filter(is_controllable));
         let order = BatchCommand::Order {
             work: BatchWork {
                 action,
@@ -543,13 +544,13 @@ impl World {
             action,
             BatchAction::Start | BatchAction::Stop | BatchAction::Restart
         ) {
-            for id in free.iter() {
+            for id in controllable.iter() {
                 self.set_desired_power((side, *id), DesiredPower::Unknown);
             }
         }
         let line = format!("server stop {}", chosen_server.profile.name);
         if choice.chance_per_mille(500)
-            && free.contains(&chosen_server.id)
+            && controllable.contains(&chosen_server.id)
             && self
                 .ask(
                     side,
@@ -771,6 +772,7 @@ impl World {
         Some(())
     }
 
+    /// A user downloads files from a recovery point that an alert names as data left behind.
     pub(super) fn look(&mut self, choice: &mut Choice) -> Option<()> {
         let point = choice.point(self, Side::Source, |point| {
             messages::is_announced(self.source.state(), point)
@@ -888,6 +890,7 @@ impl World {
         Some(())
     }
 
+    /// Gives a server to a customer.
     pub(super) fn give_server(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
         let name = *choice.prng.pick(&CUSTOMERS)?;

@@ -25,6 +25,7 @@ macro_rules! kinds {
     };
 }
 
+// The names of these methods are stored in sequence files, so they must not be renamed.
 kinds! {
     create 6, create_machine 1, clone_server 3, restore 6, export 2, import 2, change 2, allow_address 3,
     set_trunks 1, start 3, stop 4, restart 1, delete 5, move_server 5, move_live 2, when_idle 1,
@@ -439,18 +440,18 @@ impl Choice {
             .state(side)
             .points()
             .filter(|point| is_any || suits(point));
-        let kind = self.among(all, |point| {
+        let example = self.among(all, |point| {
             (point.profile.name.clone(), point.purpose.name())
         })?;
-        let mut same = world
+        let mut same_purpose = world
             .state(side)
-            .points_of(kind.server)
+            .points_of(example.server)
             .iter()
-            .filter(|point| point.purpose == kind.purpose);
+            .filter(|point| point.purpose == example.purpose);
         if self.chance_per_mille(700) {
-            same.next_back()
+            same_purpose.next_back()
         } else {
-            same.next()
+            same_purpose.next()
         }
         .cloned()
     }
@@ -473,7 +474,7 @@ impl World {
             salt: seed >> 1,
         };
         self.judge.verdict.actions.push(Vec::new());
-        let lines = self.judge.verdict.lines.len();
+        let lines_before = self.judge.verdict.lines.len();
         kind_named(kind).map(|(.., play)| play(self, &mut choice));
         match pause {
             Some(half_seconds) => {
@@ -481,7 +482,7 @@ impl World {
                     self.pass();
                 }
             }
-            None if lines == self.judge.verdict.lines.len() => {}
+            None if lines_before == self.judge.verdict.lines.len() => {}
             None => self.come_to_rest(),
         }
     }

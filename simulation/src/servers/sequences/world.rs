@@ -168,6 +168,7 @@ impl World {
         cluster.is_member(host) && cluster.is(host, |machine| machine.power != Power::Gone)
     }
 
+    /// Adds an action to the verdict. Any action discards the pending forecast.
     pub(super) fn note(&mut self, line: &str) {
         // A forecast is about a death after which nothing else happens.
         self.judge.plain.hung.clear();

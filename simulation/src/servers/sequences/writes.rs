@@ -63,8 +63,8 @@ impl Writes {
                     .parent,
             )
         };
-        std::iter::successors(Some(last), parent).any(|successor| {
-            successor >> POSITION_BITS == write >> POSITION_BITS && write <= successor
+        std::iter::successors(Some(last), parent).any(|ancestor| {
+            ancestor >> POSITION_BITS == write >> POSITION_BITS && write <= ancestor
         })
     }
 

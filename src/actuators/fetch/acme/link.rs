@@ -72,17 +72,17 @@ impl Link {
             .send(&target, &self.fetcher.resolve(&target).await?, request)
             .await?;
         let (mut parts, body) = response.into_parts();
-        let wait = text(&parts.headers, &RETRY_AFTER);
+        let retry_after_text = text(&parts.headers, &RETRY_AFTER);
         // The library panics on a wait that overflows its clock, and on a `newNonce` that is not a
         // URL.
-        if wait
+        if retry_after_text
             .as_ref()
             .and_then(|seconds| seconds.trim().parse::<u64>().ok())
             > Some(u32::MAX.into())
         {
             parts.headers.remove(RETRY_AFTER);
         }
-        *self.wait.lock().unwrap_or_else(PoisonError::into_inner) = wait;
+        *self.wait.lock().unwrap_or_else(PoisonError::into_inner) = retry_after_text;
         Ok((parts, read(Response::new(body), MAX_ANSWER_BYTES).await?))
     }
 
@@ -104,12 +104,12 @@ impl Link {
             "the server says {}",
             parts.status
         );
-        let nonces = json
+        let new_nonce_url = json
             .get("newNonce")
             .and_then(Value::as_str)
             .filter(|url| url.parse::<hyper::Uri>().is_ok());
         ensure!(
-            !is_directory || nonces.is_some(),
+            !is_directory || new_nonce_url.is_some(),
             "it is no directory of ACME"
         );
         // The library takes a refusal's status from its body, where that member is optional.

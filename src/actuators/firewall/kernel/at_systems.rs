@@ -29,23 +29,23 @@ impl Kernel {
         now: Timestamp,
     ) -> Result<Tally, TransactionError> {
         let is_exception = |edit: &Edit| edit.set.list == List::SparedPhones;
-        let mut exposed = BTreeSet::from_iter(without_exception(refused));
-        if exposed.is_empty() && !edits.iter().any(is_exception) {
+        let mut unspared_sources = BTreeSet::from_iter(without_exception(refused));
+        if unspared_sources.is_empty() && !edits.iter().any(is_exception) {
             return self.settle(edits, now);
         }
-        let (exceptions, mut rest): (Vec<Edit>, Vec<Edit>) =
+        let (exceptions, mut other_edits): (Vec<Edit>, Vec<Edit>) =
             edits.iter().copied().partition(is_exception);
         let (ended, new): (Vec<Edit>, Vec<Edit>) = exceptions
             .into_iter()
             .partition(|edit| edit.want == Want::Gone);
         let exception_tally = self.settle(&new, now)?;
-        exposed.extend(without_exception(&exception_tally.full));
-        rest.retain(|edit| {
+        unspared_sources.extend(without_exception(&exception_tally.full));
+        other_edits.retain(|edit| {
             edit.set.list != List::AroundPhones
                 || edit.want == Want::Gone
-                || !exposed.contains(&address(edit.set.family, edit.range.first))
+                || !unspared_sources.contains(&address(edit.set.family, edit.range.first))
         });
-        for source in exposed {
+        for source in unspared_sources {
             let set = SetId::new(List::AroundPhones, Family::of(source));
             let lowest = Single::new(source, 0);
             let installed = self.mirror.between(
@@ -56,14 +56,14 @@ impl Kernel {
                     ..lowest
                 },
             );
-            rest.extend(installed.map(|single| Edit {
+            other_edits.extend(installed.map(|single| Edit {
                 set,
                 range: single.into(),
                 want: Want::Gone,
             }));
         }
-        rest.extend(ended);
-        let mut tally = self.settle(&rest, now)?;
+        other_edits.extend(ended);
+        let mut tally = self.settle(&other_edits, now)?;
         tally.added = tally.added.saturating_add(exception_tally.added);
         tally.renewed = tally.renewed.saturating_add(exception_tally.renewed);
         tally.full.extend(exception_tally.full);

@@ -43,9 +43,9 @@ impl Countries {
             .held
             .difference(&self.wanted)
             .map(|range| edit(range, Want::Gone));
-        let fresh = self.wanted.difference(&self.held);
+        let missing = self.wanted.difference(&self.held);
         self.steps = removals
-            .chain(fresh.map(|range| edit(range, Want::Added { timeout: None })))
+            .chain(missing.map(|range| edit(range, Want::Added { timeout: None })))
             .collect();
     }
 

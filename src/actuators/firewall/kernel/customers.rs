@@ -104,10 +104,10 @@ impl Kernel {
             let is_wanted = Family::of(address) == family
                 && self.customers.passing.hold(address)
                 && !self.passing.hold(address);
-            if is_wanted && let Some(left) = super::timeout(until.since(now)) {
+            if is_wanted && let Some(remaining) = super::timeout(until.since(now)) {
                 let longest: &mut Option<_> =
                     wanted.entry(super::Single::new(address, 0)).or_default();
-                *longest = (*longest).max(Some(left));
+                *longest = (*longest).max(Some(remaining));
             }
         }
         wanted

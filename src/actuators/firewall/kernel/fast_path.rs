@@ -134,13 +134,13 @@ impl Kernel {
     /// Adds the fast path's drops to those of the set's nftables rule.
     pub(super) fn with_fast_path(&self, count: DropCount) -> DropCount {
         let set = SetId::ALL.into_iter().find(|set| set.name() == count.set);
-        let earlier = set
+        let fast_path_drops = set
             .map(|set| self.dropped_by_fast_path(set))
             .unwrap_or_default();
         DropCount {
             set: count.set,
-            packets: count.packets.saturating_add(earlier.packets),
-            bytes: count.bytes.saturating_add(earlier.bytes),
+            packets: count.packets.saturating_add(fast_path_drops.packets),
+            bytes: count.bytes.saturating_add(fast_path_drops.bytes),
         }
     }
 

@@ -62,13 +62,13 @@ impl Kernel {
         let links = links().map_err(FirewallError::Devices)?;
         self.coverage = Coverage::of(&self.layout, &links);
         let table_ref = inspect::table_ref(&self.layout);
-        let other = TableRef {
+        let other_family_table = TableRef {
             family: table_ref.family.other(),
             table: table_ref.table,
         };
         let read_error = FirewallError::netlink("read the firewall's table");
         let owner = inspect::owner(&mut self.netlink, table_ref).map_err(read_error)?;
-        let former = inspect::owner(&mut self.netlink, other).map_err(read_error)?;
+        let other_family_owner = inspect::owner(&mut self.netlink, other_family_table).map_err(read_error)?;
         let installed = match owner {
             Owner::Foreign => return Err(FirewallError::not_ours(table_ref)),
             Owner::Nobody => None,
@@ -77,11 +77,11 @@ impl Kernel {
                     .map_err(read_error)?,
             ),
         };
-        if installed == Some(Comparison::Intact) && former != Owner::Ours {
+        if installed == Some(Comparison::Intact) && other_family_owner != Owner::Ours {
             return Ok(TableState::Intact);
         }
-        let script = self.rebuild_script(installed, former).map_err(read_error)?;
-        let keeps_sets = installed == Some(Comparison::RulesDiffer) && former != Owner::Ours;
+        let script = self.rebuild_script(installed, other_family_owner).map_err(read_error)?;
+        let keeps_sets = installed == Some(Comparison::RulesDiffer) && other_family_owner != Owner::Ours;
         if !keeps_sets {
             self.mirror.invalidate();
             self.countries.invalidate();
@@ -100,39 +100,39 @@ impl Kernel {
     fn rebuild_script(
         &mut self,
         installed: Option<Comparison>,
-        former: Owner,
+        other_family_owner: Owner,
     ) -> Result<Script, NetlinkError> {
         let Self {
             netlink, layout, ..
         } = self;
         let table_ref = inspect::table_ref(layout);
-        let other = TableRef {
+        let other_family_table = TableRef {
             family: table_ref.family.other(),
             table: table_ref.table,
         };
         let mut script = Script::new();
-        let mut source = None;
-        if former == Owner::Ours {
-            script.delete_table(other);
-            source = Some(other);
+        let mut copy_from = None;
+        if other_family_owner == Owner::Ours {
+            script.delete_table(other_family_table);
+            copy_from = Some(other_family_table);
         }
         match installed {
             None => {}
-            Some(Comparison::Intact | Comparison::RulesDiffer) => source = None,
+            Some(Comparison::Intact | Comparison::RulesDiffer) => copy_from = None,
             Some(Comparison::TableDiffers) => {
                 script.delete_table(table_ref);
-                source = Some(table_ref);
+                copy_from = Some(table_ref);
             }
         }
         script.build(layout, &self.coverage);
-        if let Some(source) = source {
+        if let Some(copy_from) = copy_from {
             // The elements of countries are not carried over: they are many, and are loaded again
             // in steps.
             for set in SetId::ALL
                 .into_iter()
                 .filter(|set| set.list != List::Countries)
             {
-                script.elements(layout, set, &read_elements(netlink, source, set)?);
+                script.elements(layout, set, &read_elements(netlink, copy_from, set)?);
             }
         }
         Ok(script)
@@ -161,7 +161,7 @@ fn read_elements(
     let installed = inspect::singles(netlink, from, set)?;
     Ok(installed
         .into_iter()
-        .filter(|(_, left)| left.is_none_or(|left| left >= MIN_TIMEOUT))
+        .filter(|(_, remaining)| remaining.is_none_or(|remaining| remaining >= MIN_TIMEOUT))
         .map(|(single, timeout)| Element {
             range: single.into(),
             timeout,

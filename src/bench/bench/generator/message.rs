@@ -67,6 +67,7 @@ impl Writer {
             .extend_from_slice(&low_32_bits(at / 1_000_000).to_le_bytes());
         self.record
             .extend_from_slice(&low_32_bits(at % 1_000_000).to_le_bytes());
+        // The headers of Ethernet, IPv4 and UDP take 42 bytes.
         let length = low_32_bits(42 + self.text.len() as u64).to_le_bytes();
         self.record.extend_from_slice(&length);
         self.record.extend_from_slice(&length);
@@ -114,11 +115,11 @@ impl<'a> MessageFields<'a> {
         let call = Random(due.id.wrapping_mul(31) ^ (attempt << 20) ^ 5).next();
         // A client echoes the nonce of the challenge before it, so a request with credentials
         // proves its return path.
-        let echoes = matches!(
+        let echoes_nonce = matches!(
             due.step,
             Step::RegisterAgain | Step::RegisterThird | Step::InviteAgain | Step::Guess
         );
-        let challenged = if echoes && due.cseq > 1 {
+        let challenged_cseq = if echoes_nonce && due.cseq > 1 {
             due.cseq - 1
         } else {
             due.cseq
@@ -139,7 +140,7 @@ impl<'a> MessageFields<'a> {
             branch,
             call,
             tag: low_32_bits(call),
-            nonce: token(challenged).rotate_left(17),
+            nonce: token(challenged_cseq).rotate_left(17),
             cnonce: branch.rotate_left(29),
             response: token(due.cseq) ^ branch,
         }

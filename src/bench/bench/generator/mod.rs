@@ -314,8 +314,8 @@ impl Generator {
     }
 
     fn attack(&mut self, position: u64) -> (u64, u32, Step) {
-        let is_nine = self.random.below(400) == 0;
-        if is_nine
+        let is_nine_guess_attacker = self.random.below(400) == 0;
+        if is_nine_guess_attacker
             && let Some((number, left)) = (FIRST_NINE_GUESS_ATTACKER..)
                 .zip(&mut self.nines_left)
                 .find(|(_, left)| **left > 0)

@@ -199,12 +199,12 @@ impl Facts {
     pub(super) fn interfaces(&self) -> String {
         let mut lines = BTreeMap::<_, String>::new();
         for (nic, address) in &self.addresses {
-            let is_further = self
+            let is_secondary = self
                 .default_route
                 .as_ref()
                 .is_none_or(|(first, _)| first != nic);
             lines
-                .entry((is_further, nic))
+                .entry((is_secondary, nic))
                 .or_insert_with(|| nic.clone())
                 .push_str(&format!(" {address}"));
         }
@@ -218,6 +218,7 @@ impl Socket {
     fn parse(table: &str, local: &str, inode: &str) -> Option<Self> {
         let (address, port) = local.split_once(':')?;
         let is_ipv4 = address.len() == 8 || address.starts_with("0000000000000000FFFF0000");
+        // The kernel prints addresses in host byte order: these are 127.0.0.0/8 and `::1`.
         if (is_ipv4 && address.ends_with("7F")) || address == "00000000000000000000000001000000" {
             return None;
         }

@@ -170,11 +170,11 @@ impl Guard {
         &self,
         state: &str,
         max_silence: Duration,
-        is_given_up: &dyn Fn() -> bool,
+        should_give_up: &dyn Fn() -> bool,
     ) -> String {
         let (status, changed) = &*self.status;
         let mut status = status.lock().unwrap_or_else(PoisonError::into_inner);
-        while status.state == state && status.at.elapsed() < max_silence && !is_given_up() {
+        while status.state == state && status.at.elapsed() < max_silence && !should_give_up() {
             status = changed
                 .wait_timeout(status, HEARTBEAT_INTERVAL)
                 .unwrap_or_else(PoisonError::into_inner)
@@ -190,9 +190,9 @@ impl Guard {
         self.await_end_of(state, max_silence, &|| began.elapsed() > ORDER_TIME)
     }
 
-    pub(super) fn await_stop(&self, is_given_up: &dyn Fn() -> bool) -> Result<(), String> {
+    pub(super) fn await_stop(&self, should_give_up: &dyn Fn() -> bool) -> Result<(), String> {
         match self
-            .await_end_of("stopping", MAX_SILENCE, is_given_up)
+            .await_end_of("stopping", MAX_SILENCE, should_give_up)
             .as_str()
         {
             "stopped" => Ok(()),

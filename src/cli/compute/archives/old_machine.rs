@@ -227,11 +227,11 @@ impl OldMachine {
             on_begin();
             read_at_most(output, Listing::MAX_BYTES, &mut bytes)
         };
-        let ending = self
+        let exit = self
             .run(&selection.script(), Vec::new(), MAX_PAUSE, read)
             .map_err(failed)?;
         let mut denied = Vec::new();
-        ending
+        exit
             .check_except(|line| selection.explains(line, &mut denied))
             .map_err(failed)?;
         Files::parse(&bytes, selection, denied).map_err(|start| {
@@ -276,25 +276,25 @@ impl ScriptExit {
     /// changes or goes meanwhile, and `tar` exits with 0 although it could not read one.
     fn check_except(&self, mut is_explained: impl FnMut(&str) -> bool) -> io::Result<()> {
         let is_of_tool = |line: &&str| line.starts_with("tar: ") || line.starts_with("find: ");
-        let mut faults = Vec::from_iter(self.errors.lines().filter(is_of_tool));
-        let is_done = self.code == Some(0) || (self.code == Some(1) && !faults.is_empty());
-        faults.retain(|line| {
+        let mut tool_errors = Vec::from_iter(self.errors.lines().filter(is_of_tool));
+        let is_done = self.code == Some(0) || (self.code == Some(1) && !tool_errors.is_empty());
+        tool_errors.retain(|line| {
             !HARMLESS_MESSAGES
                 .iter()
                 .any(|message| line.contains(message))
                 && !is_explained(line)
         });
-        if faults.is_empty() && is_done {
+        if tool_errors.is_empty() && is_done {
             return Ok(());
         }
-        if faults.is_empty() {
+        if tool_errors.is_empty() {
             let last = self
                 .errors
                 .lines()
                 .rfind(|line| !line.trim().is_empty() && !is_of_tool(line));
-            faults.push(last.unwrap_or("the connection was cut"));
+            tool_errors.push(last.unwrap_or("the connection was cut"));
         }
-        let shown_faults = faults
+        let shown_faults = tool_errors
             .iter()
             .take(MAX_FAULTS)
             .map(|line| plain(&format!("{:.300}", line.trim())));

@@ -112,13 +112,13 @@ impl<'a> Source<'a> {
             self.old.name(),
             plain(&removed)
         );
-        let mut start = Vec::new();
+        let mut removal_list = Vec::new();
         for path in pass.removed.iter().chain([&Vec::new()]) {
-            start.extend_from_slice(path);
-            start.push(0);
+            removal_list.extend_from_slice(path);
+            removal_list.push(0);
         }
         let url = format!("{}?changes=true", url_of_passes(name));
-        Ok((self.send(host, "PUT", &url, start, pass)?, summary))
+        Ok((self.send(host, "PUT", &url, removal_list, pass)?, summary))
     }
 
     /// Sends `start`, and then an archive of the pass.

@@ -107,12 +107,12 @@ impl Survey {
     }
 
     fn warn_of_container(&mut self, facts: &Facts) {
-        let is_foreign = |name: &&String| !name.ends_with("86") && *name != std::env::consts::ARCH;
+        let is_other_architecture = |name: &&String| !name.ends_with("86") && *name != std::env::consts::ARCH;
         if let Some(name) = facts
             .processor
             .as_ref()
             .filter(|name| !name.is_empty())
-            .filter(is_foreign)
+            .filter(is_other_architecture)
         {
             self.warnings.push(format!(
                 "its programs are made for {name}, and run only on such a host"
@@ -154,9 +154,9 @@ impl Survey {
         }
     }
 
-    /// Adds what the switch would stop, and its obstacles. With `is_due`, this command switches the
-    /// machine off, so each obstacle is a refusal.
-    pub(super) fn add_switch(&mut self, facts: &Facts, order: &StopOrder, is_due: bool) {
+    /// Adds what the switch would stop, and its obstacles. With `is_switching_now`, this command
+    /// switches the machine off, so each obstacle is a refusal.
+    pub(super) fn add_switch(&mut self, facts: &Facts, order: &StopOrder, is_switching_now: bool) {
         self.stopped_units = order.waves.concat();
         let scopes = facts.units.scopes();
         if !scopes.is_empty() {
@@ -165,7 +165,7 @@ impl Survey {
                 "the switch does not stop {names}, since systemd could not start that again"
             ));
         }
-        let obstacles = if is_due {
+        let obstacles = if is_switching_now {
             &mut self.refusals
         } else {
             &mut self.warnings

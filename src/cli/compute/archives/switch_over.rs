@@ -87,8 +87,8 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
         .as_ref()
         .map_or(!guard.shares_address, |is_reachable| *is_reachable);
     drop(guard);
-    let passed = handed_over.map_err(|reason| format!("{}: {reason}", switch.old()));
-    match passed.and_then(|_| switch.try_server(boot_limit)) {
+    let hand_over_result = handed_over.map_err(|reason| format!("{}: {reason}", switch.old()));
+    match hand_over_result.and_then(|_| switch.try_server(boot_limit)) {
         Ok(()) => switch.end_old_machine(is_reachable),
         Err(reason) => Err(switch.roll_back(&reason, is_reachable)),
     }

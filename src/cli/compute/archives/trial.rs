@@ -24,6 +24,7 @@ pub(super) enum Finding {
     Down,
     Silent,
     NoGateway,
+    /// The server answers from its own subnet, but not from outside it.
     Nearby,
     Reached,
 }

@@ -177,13 +177,14 @@ impl Units {
                 .map(|name| (*name, self.needed_by(name, &services))),
         );
         let is_database = |name: &str| DATABASES.contains(&stem(name));
+        // Wave 1 is the PBX and what needs it, wave 3 the databases and what they need.
         let wave_of = |name: &str, needed: &BTreeSet<&str>| {
             if pbx_units.contains(name) || !needed.is_disjoint(&pbx_units) {
                 1
             } else if is_database(name)
                 || needs
                     .iter()
-                    .any(|(user, dependencies)| is_database(user) && dependencies.contains(name))
+                    .any(|(dependent, dependencies)| is_database(dependent) && dependencies.contains(name))
             {
                 3
             } else {

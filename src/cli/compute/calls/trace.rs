@@ -75,14 +75,14 @@ const LEG_TABLE: Table<CallLeg, 6> = Table {
                 .timeline
                 .iter()
                 .filter(|stretch| stretch.inbound == is_inbound);
-            let told = Vec::from_iter(stretches.map(|stretch| {
+            let periods = Vec::from_iter(stretches.map(|stretch| {
                 format!(
                     "{}-{} {}",
                     stretch.from_second, stretch.until_second, stretch.state
                 )
             }));
             plain(&or_dash(
-                Some(told.join(", ")).filter(|told| !told.is_empty()),
+                Some(periods.join(", ")).filter(|periods| !periods.is_empty()),
             ))
         };
         [
@@ -235,6 +235,8 @@ impl Ladder {
                 .chain(&trace.messages)
                 .find(|traced_message| is_on_right(traced_message) == is_right)
         };
+        // The timestamp is RFC 3339: bytes 0..10 are the date, and 11..23 the time with
+        // milliseconds.
         let is_right = is_on_right(message);
         let day = message.at.0.get(..10).unwrap_or_default();
         if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer(message)) {

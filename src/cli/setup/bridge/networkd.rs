@@ -29,14 +29,14 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     };
     let mut text = machine::read(&file)?;
     check_not_generated(&file, &text)?;
-    let additions = Path::new(FOLDER)
+    let drop_in_folder = Path::new(FOLDER)
         .join(file.file_name().unwrap_or_default())
         .with_extension("network.d");
-    for addition in machine::entries(&additions)
+    for drop_in in machine::entries(&drop_in_folder)
         .iter()
         .filter(|path| path.extension() == Some("conf".as_ref()))
     {
-        text = format!("{text}\n{}", machine::read(addition)?);
+        text = format!("{text}\n{}", machine::read(drop_in)?);
     }
     let reload = format!("networkctl reload\nnetworkctl reconfigure {name}");
     let online = format!(

@@ -77,11 +77,11 @@ fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<S
         let words = words_of(line);
         let [source, folder, kind, options] =
             [0, 1, 2, 3].map(|index| words.get(index).copied().unwrap_or_default());
-        let is_possible = is_mountable_in_container(kind, options) && folder != "/";
-        if words.is_empty() || (is_possible && options.split(',').any(|option| option == "nofail"))
+        let is_mountable = is_mountable_in_container(kind, options) && folder != "/";
+        if words.is_empty() || (is_mountable && options.split(',').any(|option| option == "nofail"))
         {
             text.extend([line, "\n"]);
-        } else if is_possible {
+        } else if is_mountable {
             let comma = if options.is_empty() { "" } else { "," };
             text.push_str(&format!(
                 "{source} {folder} {kind} {options}{comma}{NOFAIL_OPTIONS} 0 0\n"

@@ -55,6 +55,8 @@ impl<R: Read> Reader<R> {
         let mut extensions = Extensions::default();
         let mut header_bytes = 0_u64;
         while let Some(header) = self.next_header()? {
+            // These types describe the next entry: PAX (x), global PAX (g), GNU long name (L), GNU
+            // long link (K), volume label (V).
             let kind = header.entry_type().as_byte();
             if !b"xgLKV".contains(&kind) {
                 return self.entry(&header, &extensions).map(Some);

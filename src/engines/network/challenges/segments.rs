@@ -69,7 +69,7 @@ impl Answers {
         let Some(TransportSlice::Tcp(tcp)) = &packet.transport else {
             return None;
         };
-        let (client, server, header, builder): (IpAddr, IpAddr, _, _) = match packet.net? {
+        let (client, server, ip_header_start, builder): (IpAddr, IpAddr, _, _) = match packet.net? {
             NetSlice::Ipv4(slice) => {
                 let from = slice.header().source();
                 let to = slice.header().destination();
@@ -99,8 +99,8 @@ impl Answers {
                 .any(|network| network.contains(&server));
         let reply = is_ours.then(|| self.choose((client, server), tcp, now))??;
 
-        let link = frame.get(..header.addr().checked_sub(frame.as_ptr().addr())?)?;
-        let mut bytes = link.to_vec();
+        let link_header = frame.get(..ip_header_start.addr().checked_sub(frame.as_ptr().addr())?)?;
+        let mut bytes = link_header.to_vec();
         if let Some(macs) = bytes.get_mut(..2 * MAC_BYTES) {
             macs.rotate_left(MAC_BYTES);
         }

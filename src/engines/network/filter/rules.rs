@@ -235,11 +235,11 @@ fn received_chain(
         format!("ip saddr {SOURCES_V4} {own_link} accept"),
         format!("ip6 saddr {SOURCES_V6} {own_link} accept"),
     ];
-    if let Some(judgement) = inbound.last_rule {
+    if let Some(last_rule) = inbound.last_rule {
         // The host's own health checks may reach every port, and must not be recorded as refused
         // clients.
         rules.extend(checks.iter().map(String::as_str));
-        rules.push(judgement);
+        rules.push(last_rule);
     }
     let hook = "type filter hook egress device \"$PORT\" priority 500; comment \"$STAMP\";";
     (!rules.is_empty()).then(|| format!("chain $ID_received {{\n{hook}\n{}\n}}", rules.join("\n")))

@@ -129,7 +129,7 @@ impl Settings {
         new
     }
 
-    /// Also allows the primary NIC to send with `mac`. If `is_given`, the NIC already has that
+    /// Also allows the primary NIC to send with `mac`. If `is_assigned`, the NIC already has that
     /// address, and may use no other.
     pub(crate) fn with_mac(mut self, mac: Mac, is_assigned: bool) -> Self {
         if let Some(primary) = self.nics.first_mut() {

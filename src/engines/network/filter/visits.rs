@@ -59,15 +59,15 @@ pub(crate) fn read(
     for nic in &settings.nics {
         let id = NicId::of(folder, nic.number);
         let elements = |set: &str| nftables::timed_elements(&table.name, &id.name(set));
-        let notes = elements("notes")?;
-        let note = |wanted| notes.iter().find(|(key, _)| mark(key) == Some(wanted));
-        let Some((_, expires_in)) = note(BEGUN) else {
+        let marks = elements("notes")?;
+        let find_mark = |wanted| marks.iter().find(|(key, _)| mark(key) == Some(wanted));
+        let Some((_, expires_in)) = find_mark(BEGUN) else {
             return Ok(None);
         };
         visits.watched_seconds = visits
             .watched_seconds
             .min(age(BEGUN_DAYS * DAY_SECONDS, *expires_in));
-        visits.is_partial |= note(PARTIAL).is_some();
+        visits.is_partial |= find_mark(PARTIAL).is_some();
         for sets in &VISITOR_SETS {
             for version in [4, 6] {
                 let entries = elements(&format!("{}{version}", sets.name))?;

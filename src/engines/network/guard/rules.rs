@@ -209,8 +209,8 @@ fn forwards(family: Family, guard: &Guard) -> String {
     ports.into_iter().filter_map(rule).collect()
 }
 
-/// One rule for each opening (a [`ReachRule`]) that `fits` accepts. It covers the guests of all
-/// networks that have the opening.
+/// One rule for each opening (a [`ReachRule`]) that `is_selected` accepts. It covers the guests of
+/// all networks that have the opening.
 fn openings(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -> String {
     let mut guests = BTreeMap::<ReachRule, Vec<IpNet>>::new();
     for network in &guard.networks {
@@ -246,11 +246,11 @@ fn openings(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -
 /// The rules that record a packet in a set. A repeated packet does not count against its guest's
 /// rate limit.
 fn recording_rules(set: &str) -> String {
-    let rules = |(test, port): (&str, &str)| {
+    let rules = |(protocol_match, port): (&str, &str)| {
         let key = format!("$IP saddr . $IP daddr . {port}");
-        let note = format!("update @{set} {{ {key} }}");
+        let update = format!("update @{set} {{ {key} }}");
         format!(
-            "{test} {key} @{set} {note} drop\n{test} update @rations {{ $IP saddr {RATE_LIMIT} }} {note}\n"
+            "{protocol_match} {key} @{set} {update} drop\n{protocol_match} update @rations {{ $IP saddr {RATE_LIMIT} }} {update}\n"
         )
     };
     [

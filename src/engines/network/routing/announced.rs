@@ -34,6 +34,7 @@ pub(crate) enum Validity {
 pub(crate) struct Announced(Option<(BTreeMap<IpAddr, Validity>, Instant)>);
 
 impl Announced {
+    /// Writes the `wanted` routes into the table, and deletes all others.
     pub(crate) fn follow(&mut self, wanted: BTreeMap<IpAddr, Validity>) -> Result<(), Problem> {
         if self.0.as_ref().is_some_and(|(last, at)| {
             *last == wanted && (wanted.is_empty() || at.elapsed() < REPAIR_INTERVAL)

@@ -267,7 +267,7 @@ impl Record {
     }
 }
 
-/// Chooses the key slot for a tunnel that now uses `present`; `None` stands for clear text.
+/// Chooses the key slot for a tunnel that now uses `current_slot`; `None` stands for clear text.
 fn choose_key_slot(
     current_slot: Option<KeySlot>,
     has_failed: bool,

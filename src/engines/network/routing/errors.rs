@@ -85,8 +85,8 @@ fn difference(from: QuotedEnd, to: QuotedEnd) -> u64 {
     (sum(from) + MODULUS - sum(to)) % MODULUS
 }
 
-/// A chain for each outside address, which passes its ICMP errors on to the servers. `taken` has
-/// the host's own ports.
+/// A chain for each outside address, which passes its ICMP errors on to the servers. `taken_ports`
+/// has the host's own ports.
 pub(super) fn inward(
     held_servers: &[&ForwardedServer],
     taken_ports: &[(Protocol, u16)],

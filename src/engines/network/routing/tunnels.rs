@@ -340,11 +340,11 @@ pub(crate) fn follow_mtu(
         let Some(mtu) = missed_mtu(port, links) else {
             continue;
         };
-        let set = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
+        let set_mtu = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
         let name = NicNames::read(files.0).name_of(nic.number);
         // Fails if the guest has renamed the NIC.
-        let _ = wake::inside(process, || set(&name));
-        set(&port.name)?;
+        let _ = wake::inside(process, || set_mtu(&name));
+        set_mtu(&port.name)?;
     }
     Ok(())
 }

@@ -228,6 +228,7 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
     lines
 }
 
+/// Creates an empty network namespace, which exists while the returned file is open.
 pub(in crate::network) fn new_namespace() -> Result<File, Problem> {
     let mut command = program::command("unshare");
     command

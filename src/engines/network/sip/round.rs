@@ -193,6 +193,7 @@ impl<'a> ServerCheck<'a> {
         })
     }
 
+    /// Keeps an answer that shows life. Any other answer replaces only silence.
     fn note(&mut self, answer: Answer) {
         if answer.reply.is_alive() || self.answer.reply == HealthCheckResult::Silent {
             *self.answer = answer;

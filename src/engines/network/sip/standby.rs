@@ -36,7 +36,7 @@ impl Questions {
         now: Duration,
     ) -> io::Result<()> {
         let mut flags = SendFlags::empty();
-        let question = match self.0.entry(target.server) {
+        let pending = match self.0.entry(target.server) {
             Entry::Vacant(entry) => entry.insert(Question::open(target.address, now)?),
             Entry::Occupied(entry) => {
                 // Without this flag the kernel would confirm the server's MAC address by ARP,
@@ -48,8 +48,8 @@ impl Questions {
                 entry.into_mut()
             }
         };
-        question.sent_at = now;
-        net::send(&question.socket, question.request.as_bytes(), flags)?;
+        pending.sent_at = now;
+        net::send(&pending.socket, pending.request.as_bytes(), flags)?;
         Ok(())
     }
 

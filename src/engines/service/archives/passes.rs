@@ -35,7 +35,7 @@ impl Service {
             )),
             None => Ok(()),
         };
-        let arrival = session.cancel_on_disconnect(|context| {
+        let import_result = session.cancel_on_disconnect(|context| {
             session.accept()?;
             // The lock keeps snapshots from seeing a half-applied pass.
             let _volume_lock = self.locks.take(server, LockKind::Volume, context)?;
@@ -55,18 +55,18 @@ impl Service {
                     "the server was moved or rolled back during the pass; try again",
                 ));
             }
-            let arrival = staged.apply(&volume)?;
+            let import_result = staged.apply(&volume)?;
             let synced = File::open(&volume).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
             synced
                 .failed_to(format_args!("write to the pool {pool}"))
-                .map(|()| arrival)
+                .map(|()| import_result)
         })?;
-        send_arrival(&arrival, session)
+        send_arrival(&import_result, session)
     }
 }
 
-pub(super) fn send_arrival(arrival: &ImportResult, session: &Session) -> Result<(), Problem> {
-    let json = serde_json::to_vec(arrival).failed_to("list the changes")?;
+pub(super) fn send_arrival(import_result: &ImportResult, session: &Session) -> Result<(), Problem> {
+    let json = serde_json::to_vec(import_result).failed_to("list the changes")?;
     session
         .send(Frame::Data(json))
         .failed_to("send the list of changes")

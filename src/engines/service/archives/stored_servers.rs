@@ -90,10 +90,10 @@ impl Service {
         pool: &SharedPool,
         server: ServerId,
     ) -> Result<Option<StoredServer>, Problem> {
-        let found = pool.read_unused(server, |store, claimed| {
+        let found = pool.read_unused(server, |store, claimed_epoch| {
             self.stored_server(store, server)
                 .map(|stored_server| StoredServer {
-                    epoch: stored_server.epoch.max(claimed.next()),
+                    epoch: stored_server.epoch.max(claimed_epoch.next()),
                     ..stored_server
                 })
         })?;

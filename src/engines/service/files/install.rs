@@ -67,7 +67,7 @@ pub(super) fn run(
     };
     let action_of =
         |step: &Step<'_>| format!("write {}", quoted_path(&step.folder.join(&step.name)));
-    let staged = steps().try_for_each(|(step, temporary)| {
+    let stage_result = steps().try_for_each(|(step, temporary)| {
         let folder = open_folder(files, &step.folder)?;
         check_memory(&folder, plan.spool, step)?;
         as_permitted_user(&folder, || {
@@ -75,7 +75,7 @@ pub(super) fn run(
         })
         .failed_to(action_of(step))
     });
-    let renamed = staged.and_then(|()| context.check()).and_then(|()| {
+    let rename_result = stage_result.and_then(|()| context.check()).and_then(|()| {
         steps().try_for_each(|(step, temporary)| {
             let folder = open_folder(files, &step.folder)?;
             let rename = || {
@@ -89,11 +89,11 @@ pub(super) fn run(
             as_permitted_user(&folder, rename).failed_to(action_of(step))
         })
     });
-    if renamed.is_ok() {
+    if rename_result.is_ok() {
         return records::remove(&server_dir.folder.join(RECORD))
             .failed_to("record the end of the upload");
     }
-    renamed.and(remove_staged(server_dir, files))
+    rename_result.and(remove_staged(server_dir, files))
 }
 
 fn write_record(server_dir: &ServerDir, plan: &Plan<'_>) -> Result<Record, Problem> {

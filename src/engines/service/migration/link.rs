@@ -26,6 +26,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum number of messages and parts of files that wait to be read.
 const QUEUE_LENGTH: usize = 8;
+// The channel bytes.
 const MESSAGE: u8 = 0;
 const FILE: u8 = 1;
 const DISK: u8 = 2;

@@ -151,6 +151,8 @@ impl Service {
         note_arrival(&server_dir, (epoch_token.epoch, pause_millis))
     }
 
+    /// Settles an incoming move. Returns the machine's pause in milliseconds, or `None` if the
+    /// machine has not arrived.
     pub(super) fn conclude(
         &self,
         epoch_token: EpochToken,

@@ -22,6 +22,7 @@ const HEAD_BYTES: u64 = 10;
 /// The size of the buffer that collects small commands; larger data bypasses it.
 const WRITE_BUFFER_BYTES: usize = 16 << 10;
 
+// The numbers of commands.
 const SUBVOLUME: u16 = 1;
 const SNAPSHOT: u16 = 2;
 const WRITE: u16 = 15;
@@ -29,6 +30,7 @@ const CLONE: u16 = 16;
 const END: u16 = 21;
 const UPDATE_EXTENT: u16 = 22;
 
+// The numbers of attributes.
 const UUID: u16 = 1;
 const SIZE: u16 = 4;
 const PATH: u16 = 15;
@@ -175,10 +177,10 @@ fn parse_chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
 }
 
 impl<'a, F: FnMut(Chunk<'_>)> ChunkReporter<'a, F> {
-    pub(super) fn new(out: &'a mut dyn Write, seen: F) -> Self {
+    pub(super) fn new(out: &'a mut dyn Write, on_chunk: F) -> Self {
         Self {
             out,
-            on_chunk: seen,
+            on_chunk,
             to_skip: STREAM_START.len(),
             head: Vec::new(),
         }

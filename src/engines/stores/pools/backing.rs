@@ -358,9 +358,9 @@ pub(super) fn flaw_of(text: &str, taken_locations: &[String]) -> Option<&'static
     }
     let is_safe = |ancestor: &Path| {
         // In a sticky folder, users cannot replace what root owns.
-        let is_closed = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && ancestor != path);
+        let is_writable_by_root_only = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && ancestor != path);
         fs::symlink_metadata(ancestor)
-            .is_ok_and(|metadata| metadata.uid() == 0 && is_closed(metadata.mode()))
+            .is_ok_and(|metadata| metadata.uid() == 0 && is_writable_by_root_only(metadata.mode()))
     };
     (!path.ancestors().all(is_safe)).then_some(FailureSentence::PathUnsafe.text())
 }

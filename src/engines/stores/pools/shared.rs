@@ -49,7 +49,7 @@ impl Pools {
         if !SharedPool::is_in(&backing.records) {
             backing.check_vacant()?;
         }
-        let admit = |location: &str| match others
+        let check_location = |location: &str| match others
             .iter()
             .find(|other| self.backing(other).location() == location)
         {
@@ -59,7 +59,7 @@ impl Pools {
             ))),
             None => Ok(()),
         };
-        let backing = PoolSite::Existing(SharedPool::make(&backing.records, access, key, admit)?);
+        let backing = PoolSite::Existing(SharedPool::make(&backing.records, access, key, check_location)?);
         self.save([others, vec![Record { backing, ..record }]].concat())
     }
 

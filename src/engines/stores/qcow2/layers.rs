@@ -244,10 +244,10 @@ impl Disk {
         let mut sizes = Vec::from_iter(sizes);
         sizes.sort_by_key(|(used, ..)| std::cmp::Reverse(*used));
         sizes.retain(|(used, _, metadata)| {
-            let is_given_up =
+            let is_left_out =
                 *used == 0 || (2 * used < metadata.blocks() * 512 && 2 * used < spare_bytes);
-            spare_bytes -= if is_given_up { *used } else { 0 };
-            !is_given_up
+            spare_bytes -= if is_left_out { *used } else { 0 };
+            !is_left_out
         });
         sizes
             .into_iter()

@@ -93,6 +93,7 @@ fn send(socket: &mut UnixStream, kind: u32, offset: u64, data: &[u8]) -> io::Res
 }
 
 fn read_reply(socket: &mut UnixStream) -> io::Result<()> {
+    // A simple reply has a magic number, an errno and the request's cookie.
     let mut reply = [[0; 4]; 4];
     socket.read_exact(reply.as_flattened_mut())?;
     match i32::from_be_bytes(reply[1]) {

@@ -87,14 +87,14 @@ struct FilePair<'a> {
 impl<'a> FilePair<'a> {
     fn new(new: &'a Disk, old: Option<&'a Disk>) -> Self {
         let ranges = new.differences(old);
-        let is_certain = old.is_some_and(|old| new.shares_layer_with(old))
+        let skips_comparison = old.is_some_and(|old| new.shares_layer_with(old))
             && extents::bytes(&ranges) <= MAX_UNCOMPARED_BYTES;
-        let old = if is_certain { None } else { old };
+        let old = if skips_comparison { None } else { old };
         Self {
             new,
             old,
             ranges,
-            sends_all_ranges: is_certain,
+            sends_all_ranges: skips_comparison,
         }
     }
 

@@ -141,7 +141,7 @@ impl ServerDatasets {
                 datasets.entry(name).or_default().insert(property, value);
             }
         }
-        let mut family = Self {
+        let mut server_datasets = Self {
             parent: Some(parent.to_owned()),
             ..Self::default()
         };
@@ -161,13 +161,13 @@ impl ServerDatasets {
             };
             let snapshot = name
                 .split_once('@')
-                .filter(|(dataset, _)| family.dataset_named(dataset).is_some());
+                .filter(|(dataset, _)| server_datasets.dataset_named(dataset).is_some());
             if let Some((dataset, label)) = snapshot {
                 let kind = Kind::of(label, number("guid"), text("defer_destroy") == Some("on"));
                 if kind == Kind::Foreign {
-                    family.foreign.push(name.to_owned());
+                    server_datasets.foreign.push(name.to_owned());
                 }
-                family.zfs_snapshots.push(ZfsSnapshot {
+                server_datasets.zfs_snapshots.push(ZfsSnapshot {
                     name: name.to_owned(),
                     line: dataset.to_owned(),
                     kind,
@@ -178,19 +178,19 @@ impl ServerDatasets {
                 });
             } else if let Some(role) = role_of(parent, name, properties.get(ROLE).copied()) {
                 let origin = text("origin").map(str::to_owned);
-                family.lines.push(Dataset {
+                server_datasets.lines.push(Dataset {
                     name: name.to_owned(),
                     role,
                     origin,
                 });
             } else {
-                family.foreign.push(name.to_owned());
+                server_datasets.foreign.push(name.to_owned());
             }
         }
-        family
+        server_datasets
             .zfs_snapshots
             .sort_by_key(|zfs_snapshot| zfs_snapshot.created);
-        family
+        server_datasets
     }
 
     pub(super) fn dataset_with_role(&self, role: Role) -> Option<&Dataset> {

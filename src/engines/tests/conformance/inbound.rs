@@ -464,8 +464,8 @@ fn rules_that_fail_are_reported_and_cut_no_call(host: &Host) {
         wait_until("the gauge follows", || gauge() == Some(lacks));
     };
     wait_for_gauge(false);
-    let ruleset = host.run("nft list ruleset netdev");
-    let find_word = |test: fn(&&str) -> bool| ruleset.split_whitespace().find(test).unwrap();
+    let ruleset_text = host.run("nft list ruleset netdev");
+    let find_word = |test: fn(&&str) -> bool| ruleset_text.split_whitespace().find(test).unwrap();
     let table = find_word(|find_word| find_word.starts_with("palisade_ports_"));
     let set = find_word(|find_word| find_word.ends_with("_pace"));
     // The kernel refuses the inbound rules, since one of their sets has another type.

@@ -53,6 +53,7 @@ fn kill(process: &str) {
     output_of(Command::new("sh").args(["-c", "kill -9 $0", process]));
 }
 
+/// Waits until the machine's counter advances, and returns the mark of its boot.
 fn counts_on(host: &Host) -> u64 {
     let mut last = None;
     wait_until("the machine counts", || {

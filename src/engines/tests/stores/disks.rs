@@ -71,7 +71,7 @@ fn file(name: &str) -> String {
     format!("/mnt/srv/pool/palisade/volumes/{SERVER}/{name}")
 }
 
-/// Writes a file whose blocks [`rot`] can find.
+/// Writes a file whose blocks can be found on a disk by their contents.
 fn write(name: &str) -> String {
     sh(&format!(
         "yes {name:-<15} | head -c 2M >{0}; sync -f {0}; md5sum <{0}",

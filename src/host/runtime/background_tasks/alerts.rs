@@ -211,10 +211,10 @@ fn old_version_alert(level: Level, sentences: &[&str]) -> Option<AlertText> {
             TOO_OLD.to_owned(),
         ));
     };
-    let held_up = sentences.get(row as usize)?;
+    let waiting_features = sentences.get(row as usize)?;
     Some((
         "it runs an older version".to_owned(),
-        format!("Until it is upgraded, {held_up}"),
+        format!("Until it is upgraded, {waiting_features}"),
     ))
 }
 

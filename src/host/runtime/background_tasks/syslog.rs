@@ -109,7 +109,7 @@ impl Syslog {
             sealed_upto,
             as_of,
         } = self.audit.records(Query::onwards(from, filter)).await?;
-        let reached = next.unwrap_or(as_of.next()).max(from);
+        let next_undelivered = next.unwrap_or(as_of.next()).max(from);
         let SyslogConfig {
             server,
             port,
@@ -125,9 +125,9 @@ impl Syslog {
             let delivered = delivered.context("the server does not answer").flatten();
             delivered.with_context(|| format!("send to {} port {port}", server.to_str()))?;
         }
-        self.next = Some(reached);
+        self.next = Some(next_undelivered);
         if !batch.is_empty() {
-            spawn_blocking(move || data.replace(POSITION_FILE, &format!("{reached}\n"))).await??;
+            spawn_blocking(move || data.replace(POSITION_FILE, &format!("{next_undelivered}\n"))).await??;
         }
         Ok(if next.is_some() {
             Next::After(Duration::ZERO)

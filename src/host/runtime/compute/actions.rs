@@ -228,7 +228,7 @@ async fn add_secrets(
     engine_request: &mut EngineRequest,
     sealed_password: Option<Sealed>,
 ) -> Result<(), Problem> {
-    let open = |sealed, purpose: &str| {
+    let decrypt = |sealed, purpose: &str| {
         let opening = engines.secrets.open(sealed, purpose.to_owned());
         opening.map(|decrypted| {
             decrypted.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))
@@ -237,7 +237,7 @@ async fn add_secrets(
     if let (EngineRequest::Shared(SharedRequest::MakePool(.., key)), Some(sealed)) =
         (&mut *engine_request, &sealed_password)
     {
-        key.0 = String::from_utf8_lossy(&open(sealed.clone(), CEPH_KEY).await?).into_owned();
+        key.0 = String::from_utf8_lossy(&decrypt(sealed.clone(), CEPH_KEY).await?).into_owned();
     }
     let (
         EngineRequest::MakeVolume {
@@ -250,7 +250,7 @@ async fn add_secrets(
     };
     if let Some(sealed) = sealed_password {
         *password = Some(Password(
-            String::from_utf8_lossy(&open(sealed, ROOT_PASSWORD).await?).into_owned(),
+            String::from_utf8_lossy(&decrypt(sealed, ROOT_PASSWORD).await?).into_owned(),
         ));
     }
     let sealed_setup = engines
@@ -267,7 +267,7 @@ async fn add_secrets(
             )
         };
         let decrypted =
-            serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
+            serde_json::from_slice(&decrypt(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
         *setup = engine_protocol::GuestSetup {
             options: std::mem::take(&mut setup.options),
             ..decrypted
@@ -385,6 +385,7 @@ async fn test_boot(
     }
 }
 
+/// Sends two requests in turn. The result of the first is ignored.
 async fn send_both(
     engines: &EngineHost,
     planned: &PlannedAction,

@@ -28,6 +28,7 @@ pub(crate) struct AloneTask {
     engines: Arc<EngineHost>,
     /// The list that the engine service has.
     sent: Option<List>,
+    /// The servers that an administrator has started from that list, without the cluster.
     borrowed: Vec<Startable>,
 }
 
@@ -101,7 +102,7 @@ impl AloneTask {
                 .map(|startable| startable.epoch_token.server)
                 .collect(),
         );
-        let (mut listed, mut changed): (Vec<_>, Vec<_>) = wanted
+        let (mut known_to_service, mut changed): (Vec<_>, Vec<_>) = wanted
             .into_iter()
             .partition(|startable| last_sent(startable) == Some(startable));
         // If too many servers have changed, store an impossible revision, so that the next round
@@ -112,8 +113,8 @@ impl AloneTask {
             u64::MAX
         };
         changed.truncate(MAX_CHANGED);
-        listed.extend(changed.iter().cloned());
-        let list = listed
+        known_to_service.extend(changed.iter().cloned());
+        let list = known_to_service
             .into_iter()
             .map(|startable| (startable.epoch_token.server, startable))
             .collect();

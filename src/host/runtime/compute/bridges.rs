@@ -24,9 +24,9 @@ impl BackgroundTask for BridgeTask {
     const NAME: &'static str = "vps_bridges";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let networks =
+        let network_count =
             u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
-        let next = Next::After(BRIDGE_CHECK_INTERVAL + EXTRA_INTERVAL_PER_NETWORK * networks);
+        let next = Next::After(BRIDGE_CHECK_INTERVAL + EXTRA_INTERVAL_PER_NETWORK * network_count);
         self.0.report_bridge_states().await.map_or_else(
             |problem| BackgroundTaskOutcome::failed(next, problem),
             |()| BackgroundTaskOutcome::ok(next),

@@ -34,11 +34,11 @@ fn one_line(error: &str) -> String {
         .collect()
 }
 
-fn shell_request(server: ServerId, text: &str) -> SessionRequest {
+fn shell_request(server: ServerId, script: &str) -> SessionRequest {
     SessionRequest::Exec(
         server,
         Exec {
-            command: ["/bin/sh", "-c", text].map(str::to_owned).into(),
+            command: ["/bin/sh", "-c", script].map(str::to_owned).into(),
             ..Exec::default()
         },
     )

@@ -24,8 +24,8 @@ impl EngineHost {
         if !answers.is_empty() {
             // A proxy may delay each answer, on Linux by up to 0.8 s. The rate limit for ARP makes
             // a probe of the four control addresses last longer than that.
-            let controls = self.host.views().compute.control_addresses(&network);
-            let control_answers = self.probe(&network, controls).await?;
+            let control_addresses = self.host.views().compute.control_addresses(&network);
+            let control_answers = self.probe(&network, control_addresses).await?;
             let compute = &self.host.views().compute;
             answers
                 .retain(|answer| !compute.is_answer_of_proxy(&network, *answer, &control_answers));

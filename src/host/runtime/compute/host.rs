@@ -267,17 +267,17 @@ impl EngineHost {
         &self,
         capabilities: Option<HostCapabilities>,
     ) -> Result<(), String> {
-        let lease = self.wanted_lease_seconds();
+        let lease_seconds = self.wanted_lease_seconds();
         if self.host.views().compute.has_capabilities(
             self.local_host_id(),
             capabilities.as_ref(),
-            lease,
+            lease_seconds,
         ) {
             return Ok(());
         }
         // Start the leases first: once this report is in the log, other hosts rely on them.
         if capabilities.is_some()
-            && lease > 0
+            && lease_seconds > 0
             && !self.host.views().compute.has_leases(self.local_host_id())
         {
             let since = since_boot();
@@ -289,7 +289,7 @@ impl EngineHost {
         }
         self.report(Report::Capabilities {
             capabilities,
-            lease_seconds: lease,
+            lease_seconds,
         })
         .await
     }
@@ -298,12 +298,12 @@ impl EngineHost {
     /// fewer. There, the failure of another host ends the majority, which must not stop this host's
     /// servers.
     pub(super) fn wanted_lease_seconds(&self) -> u32 {
-        let is_fragile = self
+        let has_few_voters = self
             .host
             .overview()
             .as_ref()
             .is_some_and(|overview| overview.voters.len() <= 2);
-        if is_fragile { 0 } else { self.lease_seconds }
+        if has_few_voters { 0 } else { self.lease_seconds }
     }
 
     /// The client for the heavy steps of a task.
@@ -316,18 +316,18 @@ impl EngineHost {
         &self,
         transfer: &TransferRequest,
     ) -> Result<Transfer, Problem> {
-        let report = |progress| {
+        let report_progress = |progress| {
             self.progress().insert(transfer.task, progress);
         };
         let client = self.client_for(transfer.task);
         let sent = if transfer.to_host == self.local_host_id() {
-            streams::copy(&client, transfer, report).await
+            streams::copy(&client, transfer, report_progress).await
         } else {
             streams::ship(
                 &client,
                 || self.open_stream_to(transfer.to_host),
                 transfer,
-                report,
+                report_progress,
             )
             .await
         };

@@ -22,7 +22,7 @@ impl EngineHost {
         &self,
         id: ImageId,
         pool: &str,
-        report: impl Fn(Progress),
+        report_progress: impl Fn(Progress),
     ) -> Result<(), Problem> {
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
         let added = self.host.views().compute.image(id).cloned();
@@ -45,15 +45,15 @@ impl EngineHost {
             "no pool holds the image {} any more; remove it and add it again",
             image.name
         )));
-        let report = |done_bytes: u64| {
-            report(Progress {
+        let report_progress = |done_bytes: u64| {
+            report_progress(Progress {
                 done_bytes,
                 total_bytes: Some(image.bytes.max(done_bytes)),
                 ..Progress::default()
             });
         };
         for source in sources {
-            result = self.copy_image(id, source, pool, &report).await;
+            result = self.copy_image(id, source, pool, &report_progress).await;
             if result
                 .as_ref()
                 .err()
@@ -70,7 +70,7 @@ impl EngineHost {
         id: ImageId,
         from: PoolRef,
         pool: &str,
-        report: &impl Fn(u64),
+        report_progress: &impl Fn(u64),
     ) -> Result<(), Problem> {
         let mut export = self
             .open_session_at(from.host, SessionRequest::ExportImage(id, from.pool))
@@ -103,7 +103,7 @@ impl EngineHost {
                     // The importing service's last frame says how the copy has ended.
                     return std::future::pending().await;
                 }
-                report(done_bytes);
+                report_progress(done_bytes);
             }
         };
         tokio::select! {

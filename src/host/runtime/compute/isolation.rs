@@ -126,12 +126,12 @@ impl IsolationTask {
         );
         let is_recorded = host.views().compute.public_addresses(host.identity.host)
             == Some(public_addresses.as_slice());
-        let is_awaited = has_service
+        let is_service_list_awaited = has_service
             && host
                 .views()
                 .compute
                 .awaits_services_in_use(host.identity.host);
-        let in_use = if is_awaited {
+        let in_use = if is_service_list_awaited {
             self.services_in_use().await?
         } else {
             None
@@ -173,6 +173,7 @@ impl IsolationTask {
             .collect()
     }
 
+    /// Builds the filter that protects this host from the guests of other hosts.
     fn guard(&self, isolation: &Isolation) -> Guard {
         let views = self.engines.host.views();
         let base_guard = Guard {

@@ -50,7 +50,7 @@ impl ManifestTask {
         let host = self.engines.local_host_id();
         let mut wanted = SentManifests::default();
         let mut unsent = Vec::new();
-        let mut is_new = |point, pool: &String| {
+        let mut add_if_unsent = |point, pool: &String| {
             // `&` instead of `&&`: the point is added to `wanted` even if it was sent before.
             let key = (point, pool.clone());
             !self.written.points.contains(&key) & wanted.points.insert(key)
@@ -61,14 +61,14 @@ impl ManifestTask {
             .filter(|point| point.place.host == host)
         {
             unsent.extend(
-                is_new(point.id, &point.place.pool)
+                add_if_unsent(point.id, &point.place.pool)
                     .then(|| (point.place.pool.clone(), manifests.of_point(point))),
             );
         }
         let incoming_copies = manifests.of_copies_to(host);
         unsent
             .extend(incoming_copies.filter(|(pool, manifest)| {
-                manifest.point.is_some_and(|point| is_new(point, pool))
+                manifest.point.is_some_and(|point| add_if_unsent(point, pool))
             }));
         for volume in manifests.of_volumes_on(host) {
             if self.written.volumes.get(&volume.2.id) != Some(&volume) {

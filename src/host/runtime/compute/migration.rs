@@ -75,9 +75,9 @@ impl EngineHost {
     pub(super) async fn migrate(
         &self,
         machine: &LiveMove,
-        report: impl Fn(Progress),
+        report_progress: impl Fn(Progress),
     ) -> Result<EngineResponse, Problem> {
-        let relayed = self.relay_machine(machine, report).await;
+        let relayed = self.relay_machine(machine, report_progress).await;
         let answer = self
             .client
             .execute(EngineRequest::Migration(MigrationRequest::Conclude(
@@ -94,7 +94,7 @@ impl EngineHost {
     async fn relay_machine(
         &self,
         machine: &LiveMove,
-        report: impl Fn(Progress),
+        report_progress: impl Fn(Progress),
     ) -> Result<(), Problem> {
         let hardware = self.hardware_of(machine).await?;
         let total_bytes = hardware
@@ -107,16 +107,16 @@ impl EngineHost {
             .await?;
         let mut target = self.open_migration(self.local_host_id(), receive).await?;
         let mut done_bytes = 0;
-        let count = |bytes| {
+        let count_bytes = |bytes| {
             done_bytes += bytes;
-            report(Progress {
+            report_progress(Progress {
                 done_bytes,
                 total_bytes: Some(total_bytes.max(done_bytes)),
                 ..Progress::default()
             });
         };
         let from_source = async {
-            forward(&mut source.output, &target.input, count).await?;
+            forward(&mut source.output, &target.input, count_bytes).await?;
             timeout(LAST_FRAMES_TIMEOUT, pending())
                 .await
                 .map_err(|_| connection_ended())

@@ -109,10 +109,10 @@ impl EngineHost {
             .await;
         // An answer to SIP from outside proves that the gateway works, unless the guest has cached
         // its address.
-        let is_proven = reply == HealthCheckResult::Answered
+        let is_gateway_proven = reply == HealthCheckResult::Answered
             && matches!(moved.check, HealthProbe::Sip { .. })
             && !moved.is_live;
-        if !is_proven
+        if !is_gateway_proven
             && self.check_health(moved.server, moved.gateway.clone()).await
                 == HealthCheckResult::Silent
         {

@@ -110,12 +110,12 @@ impl EngineHost {
         request: RepositoryRequest,
     ) -> Result<Output, Problem> {
         let engine_request = EngineRequest::Repository(self.access_to(&dataset).await?, request);
-        let report = |progress| {
+        let report_progress = |progress| {
             self.progress().insert(task, progress);
         };
         let answer = self
             .client_for(task)
-            .execute_with_progress(engine_request, report)
+            .execute_with_progress(engine_request, report_progress)
             .await?;
         if let EngineResponse::Backups(stored) = &answer {
             self.report_tidying(dataset, stored, &RepositoryFindings::default())
@@ -192,13 +192,7 @@ impl EngineHost {
             };
             Vec::from_iter(stored.iter().filter_map(to_found_point))
         };
-        let in_repository_now =
-            BTreeSet::from_iter(found.iter().map(|to_found_point| to_found_point.point));
-        let unrecorded = Vec::from_iter(
-            found
-                .into_iter()
-                .filter(|to_found_point| !in_log.contains(&to_found_point.point)),
-        );
+        let in_repository_now = BTreeSet::from_iter(found.iter().map(|backup| backup.point)); let unrecorded = Vec::from_iter(found.into_iter().filter(|backup| !in_log.contains(&backup.point)));
         for batch in unrecorded.chunks(FoundRecoveryPoint::MAX) {
             self.report_remote(RemoteReport::Found {
                 dataset: dataset.clone(),

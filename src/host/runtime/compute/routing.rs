@@ -130,10 +130,10 @@ impl RoutingTask {
         silent: &[HostId],
         now: Duration,
     ) -> Vec<HostId> {
-        let answering = silent
+        let responsive_peers = silent
             .iter()
             .filter(|peer| !compute.is_away(**peer) && compute.capabilities_of(**peer).is_ok());
-        self.silent_since = answering
+        self.silent_since = responsive_peers
             .map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now)))
             .collect();
         let is_recorded = |peer| {

@@ -29,12 +29,12 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
     {
         capabilities |= CapabilitySet::DAC_OVERRIDE | CapabilitySet::CHOWN | CapabilitySet::FOWNER;
     }
-    let mut ports = config
+    let mut listen_addresses = config
         .hep
         .iter()
         .map(|hep| hep.listen)
         .chain([config.console.listen, config.cluster.listen]);
-    if ports.any(|address| address.port() < FIRST_UNPRIVILEGED_PORT) {
+    if listen_addresses.any(|address| address.port() < FIRST_UNPRIVILEGED_PORT) {
         capabilities |= CapabilitySet::NET_BIND_SERVICE;
     }
     Rights {

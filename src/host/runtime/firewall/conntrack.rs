@@ -48,16 +48,16 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<BlockedSource>) {
         });
         let Ok((first, ports)) = next else { return };
         std::thread::park_timeout(pause);
-        let started = worker
+        let worker_process = worker
             .take()
             .map_or_else(|| workers.start(&WorkerRole::Flows, &(), None), Ok);
         let mut sources = BTreeSet::from([first]);
         sources.extend(blocked.try_iter().map(|(source, _)| source));
         let batch_start = Instant::now();
-        match started.and_then(|mut started| Ok((end(&mut started, &sources, &ports)?, started))) {
-            Ok((ended, started)) => {
+        match worker_process.and_then(|mut worker_process| Ok((end(&mut worker_process, &sources, &ports)?, worker_process))) {
+            Ok((ended, worker_process)) => {
                 tracing::debug!(ended, "connection tracking forgot flows of blocked sources");
-                worker = Some(started);
+                worker = Some(worker_process);
             }
             Err(error) => {
                 let error = format!("{error:#}");

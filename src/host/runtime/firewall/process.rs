@@ -85,7 +85,7 @@ impl FirewallProcess {
     pub(crate) fn open(
         workers: &Arc<Workers>,
         layout: &Layout,
-        thread: FirewallHandle,
+        firewall_thread: FirewallHandle,
     ) -> anyhow::Result<Self> {
         let role = WorkerRole::Firewall(layout.table().get().to_owned());
         let (mut notice_socket, worker_socket) = UnixStream::pair()?;
@@ -95,7 +95,7 @@ impl FirewallProcess {
             .name("table notices".to_owned())
             .spawn(move || {
                 while notice_socket.read_exact(&mut [0]).is_ok() {
-                    thread.request_table_check();
+                    firewall_thread.request_table_check();
                 }
             })?;
         worker.reports.set_timeout(Some(TIMEOUT))?;
@@ -207,14 +207,14 @@ struct FirewallService {
 pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     let (mut starting, layout) =
         Starting::begin::<Layout>(&WorkerRole::Firewall(table.to_owned()))?;
-    let check = |layout: &Layout| {
+    let require_own_table = |layout: &Layout| {
         ensure!(
             layout.table().get() == table,
             "this process changes only the table {table}"
         );
         Ok(())
     };
-    check(&layout)?;
+    require_own_table(&layout)?;
     system::raise_priority();
     let notice_socket = starting
         .file
@@ -254,7 +254,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
                 service.answer(|firewall| watch.load(|| firewall.load_feeds(), &false))
             }
             FirewallRequest::Relayout(layout) => {
-                check(&layout)?;
+                require_own_table(&layout)?;
                 service.answer(|firewall| firewall.relayout(layout))
             }
             FirewallRequest::SetCountries(ranges) => {
@@ -319,13 +319,13 @@ impl TableWatcher {
     fn load<T: PartialEq>(
         &self,
         load_chunk: impl FnOnce() -> Result<T, FirewallError>,
-        last: &T,
+        final_result: &T,
     ) -> Result<T, FirewallError> {
         let Some(notices) = &self.notices else {
             return load_chunk();
         };
         let remaining = notices.muted(load_chunk)?;
-        if remaining == *last {
+        if remaining == *final_result {
             self.notify_host();
         }
         Ok(remaining)

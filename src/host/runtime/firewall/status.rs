@@ -73,9 +73,9 @@ pub(crate) fn why_watching(settings: &KernelSettings, host: HostId) -> Option<St
             Actor::Administrator(name) => name.visible(),
         };
         let why = in_brackets(note);
-        let end = format!("`palisade host include {host}` ends that");
+        let how_to_end = format!("`palisade host include {host}` ends that");
         return Some(format!(
-            "{by} excluded this host from protection{why}; {end}"
+            "{by} excluded this host from protection{why}; {how_to_end}"
         ));
     }
     let setting = || "the cluster's setting is to watch and not to block".to_owned();

@@ -604,8 +604,8 @@ impl FirewallWorker {
                 return; // The failure is reported, and the thread tries again.
             }
         }
-        let is_new = was_closed || has_mode_changed;
-        if is_new {
+        let needs_full_reload = was_closed || has_mode_changed;
+        if needs_full_reload {
             self.set_countries();
             self.set_customer_countries(self.customer_countries.clone());
             if self.firewall.is_none() && self.may_drop() {
@@ -616,7 +616,7 @@ impl FirewallWorker {
             return self.fail(&error);
         }
         self.failure = None;
-        if is_new {
+        if needs_full_reload {
             // Sensors report a registered source once an hour, and none that a country block drops.
             let lasts = |until: Timestamp| until.since(now);
             let registered = self.host.state.registered.all(now);

@@ -21,7 +21,7 @@ pub(super) fn answer(
     for (system, customer) in systems {
         // The two hosts may briefly disagree on which customer owns the server.
         let settings = RecordingSettings::of_owner(&host.views(), *system, customer);
-        let Some((search, open)) =
+        let Some((search, open_calls)) =
             settings.and_then(|settings| sensors.calls.search(*system, &settings, now))
         else {
             continue;
@@ -30,7 +30,7 @@ pub(super) fn answer(
             CallQuestion::List(filter) => {
                 answer.calls.extend(
                     search
-                        .calls(filter, open)
+                        .calls(filter, open_calls)
                         .into_iter()
                         .map(|call| (*system, call)),
                 );
@@ -44,7 +44,7 @@ pub(super) fn answer(
                     limit: 1,
                     ..CallFilter::default()
                 };
-                let Some(call) = search.calls(&filter, open).pop() else {
+                let Some(call) = search.calls(&filter, open_calls).pop() else {
                     answer
                         .gaps
                         .extend(gaps(&search, &CallQuestion::List(filter), 0));
@@ -64,13 +64,13 @@ pub(super) fn answer(
                 *since
             }
         };
-        let is_own = |id| {
+        let is_local_server = |id| {
             host.views()
                 .compute
                 .server(id)
                 .is_some_and(|server| server.place.host == host.identity.host)
         };
-        if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_own(*id))
+        if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_local_server(*id))
         {
             answer
                 .lacks

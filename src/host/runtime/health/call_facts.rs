@@ -70,6 +70,7 @@ pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u3
     uplink.outcome.clone()
 }
 
+/// Dismisses these streaks if a user has dismissed their alert.
 fn dismiss<'a>(
     blocks: Blocks<'_>,
     target: &AlertTarget,

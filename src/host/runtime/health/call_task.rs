@@ -143,7 +143,7 @@ impl BackgroundTask for CallTask {
 
 impl CallTask {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, sensors: Arc<SensorState>) -> Self {
-        let (next_reading, next_maintenance, tidied, informed, audio_problem, store_problem) =
+        let (next_reading, next_maintenance, pruned_revision, informed, audio_problem, store_problem) =
             Default::default();
         let engines = Client::at(config.engines.clone());
         Self {
@@ -154,7 +154,7 @@ impl CallTask {
             is_counting: true,
             has_leader_since: None,
             next_maintenance,
-            pruned_revision: tidied,
+            pruned_revision,
             informed,
             audio_problem,
             store_problem,
@@ -179,17 +179,17 @@ impl CallTask {
             .endpoints
             .iter()
             .map(|(network, _)| RecordedSystem::Named(network));
-        let followed = local_servers
+        let monitored_systems = local_servers
             .map(|server| RecordedSystem::Server(server.id))
             .chain(named_systems.filter(|named_systems| recorded_systems.contains(named_systems)));
-        step.systems = followed
+        step.systems = monitored_systems
             .filter_map(|system| Some((system, RecordingSettings::of(&views, system)?)))
             .collect();
-        let is_cut = |system: &RecordedSystem| {
+        let has_lost_its_calls = |system: &RecordedSystem| {
             !step.systems.contains_key(system)
                 && matches!(system, RecordedSystem::Server(id) if !has_come_live(&views.compute, *id, now))
         };
-        step.cut = recorded_systems.iter().copied().filter(is_cut).collect();
+        step.cut = recorded_systems.iter().copied().filter(has_lost_its_calls).collect();
         let servers = step.systems.iter().flat_map(|(system, settings)| {
             settings.addresses.iter().map(|address| (*address, *system))
         });

@@ -356,10 +356,10 @@ impl ServiceMonitor {
                 .iter()
                 .find(|server_liveness| server_liveness.server == server.id)
         });
-        let run = server_liveness
+        let run_time = server_liveness
             .and_then(|server_liveness| server_liveness.run_millis)
             .map(Duration::from_millis);
-        let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, server_liveness);
+        let has_started_recently = liveness.is_some() && self.follow_run(blocks.views, sample, server_liveness);
         let summary = self.summary(blocks, &target, &addresses);
         let watched = self.servers.entry(server.id).or_default();
         if !server.is_on {
@@ -372,7 +372,7 @@ impl ServiceMonitor {
             watched.watch.reset_checks();
             watched.check.clone_from(&check);
         }
-        watched.is_awaited = check.is_none() && is_new_at_site(compute, server, run);
+        watched.is_awaited = check.is_none() && is_new_at_site(compute, server, run_time);
         watched
             .watch
             .note_phones(phones_of(compute, server, server_liveness, &summary));
@@ -390,7 +390,7 @@ impl ServiceMonitor {
         let is_down = matches!(
             condition,
             Some(ServerCondition::Silent | ServerCondition::Paused)
-        ) || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
+        ) || (condition == Some(ServerCondition::KeepsEnding) && run_time.is_none());
         let state = match is_down {
             true if check.is_some() => ServiceState::Silent,
             false if is_in_service && watched.watch.is_answering(now.monotonic) => {
@@ -409,10 +409,10 @@ impl ServiceMonitor {
         let system = RecordedSystem::Server(server.id);
         let (audio, peers) =
             call_facts::of_system(blocks, &self.sensors.calls, system, &target, &mut service);
-        let has_phone_state = run.is_some() && !self.shared.phone_states().awaits(server.id);
+        let has_phone_state = run_time.is_some() && !self.shared.phone_states().awaits(server.id);
         phones.back = PhoneFacts::judge_return(
             phones_back.as_ref(),
-            if has_phone_state { run } else { None },
+            if has_phone_state { run_time } else { None },
         );
         let endings = server_liveness.and_then(|liveness| endings(liveness, now.wall));
         let gauges = server_liveness
@@ -452,9 +452,9 @@ impl ServiceMonitor {
         if !is_in_service || log_since != server.condition.1 {
             return;
         }
-        let Some(run) = run else { return };
+        let Some(run_time) = run_time else { return };
         poll.reports
-            .extend(self.follow_service(blocks, sample, run, condition));
+            .extend(self.follow_service(blocks, sample, run_time, condition));
         let phones_back = phones_back.unwrap_or_default();
         let task_to_update = compute.task_with_older_count(server, &phones_back, now.wall);
         poll.reports
@@ -462,9 +462,9 @@ impl ServiceMonitor {
                 task: task.id,
                 phones: phones_back.clone(),
             }));
-        if is_young {
+        if has_started_recently {
             poll.reports
-                .extend(self.bring_phones_back(compute, sample, run, phones_back));
+                .extend(self.bring_phones_back(compute, sample, run_time, phones_back));
         }
     }
 
@@ -478,7 +478,7 @@ impl ServiceMonitor {
             now,
             ..
         }: HealthSample<'_>,
-        run: Duration,
+        run_time: Duration,
         condition: Option<ServerCondition>,
     ) -> Option<Report> {
         let connection = liveness?
@@ -491,17 +491,17 @@ impl ServiceMonitor {
         let watched = self.servers.get_mut(&server.id)?;
         let log_now = blocks.views.log_time(now.wall);
         let to_log_time = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
-        let is_off = is_off_network(compute, server, connection);
+        let is_off_the_network = is_off_network(compute, server, connection);
         let service_sample = match (condition?, watched.watch.proven_at(now.monotonic)) {
             (ServerCondition::Silent, _) => ServiceSample::Down(
                 watched.watch.silent_since().map_or(log_now, to_log_time),
                 OutageCause::Silent,
             ),
             (ServerCondition::Paused, _) => ServiceSample::Down(log_now, OutageCause::Silent),
-            _ if is_off && watched.uptime.has_served() => {
+            _ if is_off_the_network && watched.uptime.has_served() => {
                 ServiceSample::Down(log_now, OutageCause::Network)
             }
-            _ if is_off => ServiceSample::Unclear,
+            _ if is_off_the_network => ServiceSample::Unclear,
             (_, Some(at)) => ServiceSample::Serves(to_log_time(at)),
             // Nothing more can be known of a server without a check, or of one that the host cannot
             // check.
@@ -509,19 +509,19 @@ impl ServiceMonitor {
                 if (watched.check.is_none() && !watched.is_awaited)
                     || watched.watch.is_beyond_reach() =>
             {
-                ServiceSample::Serves(log_now.before(run))
+                ServiceSample::Serves(log_now.before(run_time))
             }
             (_, None) => ServiceSample::Unclear,
         };
         watched.uptime.record_sample(service_sample, log_now);
         let outages = compute.outages();
-        let is_open = outages.open_of(server.id).is_some();
+        let has_open_outage = outages.open_of(server.id).is_some();
         let last_end = outages.last_end(server.id);
-        let is_due = condition == Some(ServerCondition::Running);
+        let is_running = condition == Some(ServerCondition::Running);
         let report = watched
             .uptime
-            .report(is_open, last_end, log_now.before(run))?;
-        if !is_due {
+            .report(has_open_outage, last_end, log_now.before(run_time))?;
+        if !is_running {
             return None;
         }
         Some(Report::Serves {
@@ -543,16 +543,16 @@ impl ServiceMonitor {
     ) -> bool {
         let HealthSample { server, now, .. } = sample;
         let compute = &views.compute;
-        let run = server_liveness
+        let run_time = server_liveness
             .and_then(|liveness| liveness.run_millis)
             .map(Duration::from_millis);
         let addresses = addresses_of(server);
-        let began = now.wall.before(run.unwrap_or_default());
+        let began = now.wall.before(run_time.unwrap_or_default());
         let watched = self.servers.entry(server.id).or_default();
         let log_now = views.log_time(now.wall);
         // A power cut may have ended before the other hosts missed this one, or may have hit them
         // too.
-        if run.is_some()
+        if run_time.is_some()
             && !std::mem::replace(&mut watched.is_known, true)
             && let Some(last_seen) = self
                 .sensors
@@ -565,7 +565,7 @@ impl ServiceMonitor {
             );
         }
         let last_poll = watched.watch.seen_running_at();
-        if watched.watch.follow_run(run, now.monotonic) {
+        if watched.watch.follow_run(run_time, now.monotonic) {
             watched.has_restarted = true;
             watched.waking = Waking::default();
             watched.uptime.end_run();
@@ -594,17 +594,17 @@ impl ServiceMonitor {
                 .entry(RecordedSystem::Server(server.id))
                 .and_modify(|recording| recording.ledger.interrupt(began));
         }
-        let is_young = run.is_some_and(|run| run < YOUNG_RUN)
+        let has_started_recently = run_time.is_some_and(|run_time| run_time < YOUNG_RUN)
             && !self.shared.phone_states().awaits(server.id)
             && (watched.has_restarted || !has_come_live(compute, server.id, now.wall));
-        if is_young {
+        if has_started_recently {
             let last_outage = compute
                 .last_interruption(server, now.wall)
                 .and_then(|task| compute.outages().of_task(task.id));
             // A later run has its own data.
             let last_outage = last_outage.filter(|record| {
                 record.until.is_none_or(|until| {
-                    log_now.before(run.unwrap_or_default()) <= until.after(POLL_INTERVAL)
+                    log_now.before(run_time.unwrap_or_default()) <= until.after(POLL_INTERVAL)
                 })
             });
             self.sensors.system_started(
@@ -613,7 +613,7 @@ impl ServiceMonitor {
                 last_outage.and_then(|record| record.outage.lost_since),
             );
         }
-        is_young
+        has_started_recently
     }
 
     /// Wakes the phones of a server that has begun to answer. Once all phones are back or the wait
@@ -622,7 +622,7 @@ impl ServiceMonitor {
         &mut self,
         compute: &Compute,
         sample: HealthSample<'_>,
-        run: Duration,
+        run_time: Duration,
         count: PhonesBack,
     ) -> Option<Report> {
         let HealthSample { server, now, .. } = sample;
@@ -630,7 +630,7 @@ impl ServiceMonitor {
         // Wait until the server answers: a phone that connects too early is refused, and then waits
         // for a minute or more.
         let is_answering = watched.watch.has_answered_lately(now.monotonic)
-            || (watched.check.is_none() && run >= UNCHECKED_BOOT);
+            || (watched.check.is_none() && run_time >= UNCHECKED_BOOT);
         let is_serving = is_answering && compute.unreachable(server).is_none();
         if is_serving && watched.waking.is_due(now.monotonic) {
             let requests = watched.waking.requests(
@@ -645,7 +645,7 @@ impl ServiceMonitor {
                 now.monotonic,
             );
         }
-        let is_over = (is_serving && count.missing() == 0) || run >= PhonesBack::WAIT;
+        let is_over = (is_serving && count.missing() == 0) || run_time >= PhonesBack::WAIT;
         let has_count = is_over && (compute.is_telephone_system(server) || count.phones > 0);
         Some(Report::PhonesBack {
             task: has_count
@@ -778,13 +778,13 @@ fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<ServerId> {
 
 /// Whether a server may still be booting after a site has taken it over. This applies only to
 /// servers without a chosen health check.
-fn is_new_at_site(compute: &Compute, server: &Server, run: Option<Duration>) -> bool {
+fn is_new_at_site(compute: &Compute, server: &Server, run_time: Option<Duration>) -> bool {
     compute
         .outages()
         .open_of(server.id)
         .is_some_and(|open| open.cause == OutageCause::SiteTakeover)
         && ServerOption::check(&server.profile.options).is_none()
-        && run.is_some_and(|run| run < server.boot_limit())
+        && run_time.is_some_and(|run_time| run_time < server.boot_limit())
 }
 
 /// Whether a server has recently arrived by a live move.

@@ -82,32 +82,32 @@ impl<'a> Blocks<'a> {
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
         // Sources of toll fraud are left out, so that no alert advises to unblock one.
-        let is_honest =
+        let is_not_fraud_source =
             |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
         let blocked_offices = if blocked == 0 {
             0
         } else {
-            self.blocked(system, summary.sources.iter().copied().filter(is_honest))
+            self.blocked(system, summary.sources.iter().copied().filter(is_not_fraud_source))
         };
-        let passage = self.blocking_outcome(target, system, blocked_offices, &summary);
+        let blocking_outcome = self.blocking_outcome(target, system, blocked_offices, &summary);
         let mut facts = PhoneFacts {
             outcomes: summary.outcomes,
-            passage,
+            passage: blocking_outcome,
             back: Outcome::Unknown,
         };
         facts.excuse_blocked_offices(target, &self.views.mail.alerts, self.now);
-        let sides = if state == ServiceState::Silent {
+        let failing_sides = if state == ServiceState::Silent {
             Vec::new()
         } else {
             facts.sides()
         };
         let service = Service {
-            state: if sides.is_empty() {
+            state: if failing_sides.is_empty() {
                 state
             } else {
                 ServiceState::Failing
             },
-            failing: sides.iter().map(|side| side.name().into()).collect(),
+            failing: failing_sides.iter().map(|side| side.name().into()).collect(),
             phones: summary.phones,
             at_least_phones: Some(summary.known_phones)
                 .filter(|known| *known > 0 && summary.phones.is_none()),
@@ -136,7 +136,7 @@ impl<'a> Blocks<'a> {
         blocked: usize,
         summary: &Summary,
     ) -> Outcome<()> {
-        let open = if blocked == 0 {
+        let open_alert = if blocked == 0 {
             self.views
                 .mail
                 .alerts
@@ -144,11 +144,11 @@ impl<'a> Blocks<'a> {
         } else {
             None
         };
-        let pairs = open.into_iter().flat_map(|open| {
+        let pairs = open_alert.into_iter().flat_map(|open_alert| {
             self.views.known_sources.pairs(self.now).filter(|pair| {
                 pair.accounts > 0
                     && system.contains(&pair.system)
-                    && open.alert.since.since(pair.seen_at) < DAY
+                    && open_alert.alert.since.since(pair.seen_at) < DAY
                     && !is_fraud_source(self.views, pair.source, system, self.now)
             })
         });

@@ -143,13 +143,13 @@ impl TollWork {
                     dialling: Box::new(dialling),
                 });
             }
-            let is_due = |server| {
+            let has_restriction = |server| {
                 views
                     .compute
                     .restriction(server, views.settings.current())
                     .is_some()
             };
-            if is_fraud && views.compute.server(id).is_some_and(is_due) {
+            if is_fraud && views.compute.server(id).is_some_and(has_restriction) {
                 reports.push(Report::Fraud(id));
             }
             reports.extend(stop.map(|stop| Report::TollStop {

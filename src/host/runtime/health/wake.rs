@@ -42,7 +42,7 @@ impl Waking {
         &self,
         compute: &Compute,
         server: &Server,
-        dead: &[Connection],
+        dead_connections: &[Connection],
     ) -> Vec<EngineRequest> {
         let bytes_behind = BYTES_BEHIND
             .get(self.rounds % BYTES_BEHIND.len())
@@ -66,11 +66,11 @@ impl Waking {
                 batch.iter().map(ack).collect(),
             )
         };
-        let was_hidden = resets::hides_boot(compute, server, !dead.is_empty());
+        let was_hidden = resets::hides_boot(compute, server, !dead_connections.is_empty());
         let unhide_request = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(server));
         unhide_request
             .into_iter()
-            .chain(dead.chunks(DeadConnection::MAX).map(wake))
+            .chain(dead_connections.chunks(DeadConnection::MAX).map(wake))
             .collect()
     }
 

@@ -132,9 +132,9 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
     // Two kinds of hosts cannot send: a sensor-only host lacks the key for the mail server's
     // password, and a host that is too old is no part of the cluster.
     let can_send = |host: &&HostView| {
-        let may_vote = row(host).is_some_and(|row| row.role != HostRole::SensorOnly);
+        let has_keys = row(host).is_some_and(|row| row.role != HostRole::SensorOnly);
         host.unknown_since.is_none()
-            && may_vote
+            && has_keys
             && host
                 .status
                 .as_ref()

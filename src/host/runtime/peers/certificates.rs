@@ -343,6 +343,7 @@ fn validity(certificate: &[u8]) -> Option<(Timestamp, Timestamp)> {
     let (_, certificate, _) = element(certificate)?;
     let (_, mut signed, _) = element(certificate)?;
     // Skips the optional version, the serial number, the algorithm and the issuer.
+    // 0xa0 is the DER tag of the version.
     if signed.first() == Some(&0xa0) {
         signed = element(signed)?.2;
     }

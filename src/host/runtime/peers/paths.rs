@@ -67,10 +67,10 @@ impl PathTracker {
             );
             self.next = now + POLL_INTERVAL;
         }
-        let further = self.host.paths.further();
-        if further != self.saved {
-            DataDirectory::open(&self.host.data).replace(FILE, &to_text(&further))?;
-            self.saved = further;
+        let additional_addresses = self.host.paths.further();
+        if additional_addresses != self.saved {
+            DataDirectory::open(&self.host.data).replace(FILE, &to_text(&additional_addresses))?;
+            self.saved = additional_addresses;
         }
         Ok(())
     }
@@ -118,7 +118,7 @@ fn choose(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) ->
     ranked.into_iter().map(|(_, address)| *address).collect()
 }
 
-fn to_text(further: &AlternateAddresses) -> String {
+fn to_text(additional_addresses: &AlternateAddresses) -> String {
     let line = |(host, addresses): (&HostId, &Vec<SocketAddr>)| {
         format!(
             "{host} {}\n",
@@ -129,7 +129,7 @@ fn to_text(further: &AlternateAddresses) -> String {
                 .join(" ")
         )
     };
-    further.iter().map(line).collect()
+    additional_addresses.iter().map(line).collect()
 }
 
 fn from_text(text: &str) -> AlternateAddresses {

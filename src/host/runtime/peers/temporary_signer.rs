@@ -52,12 +52,12 @@ impl TemporarySigner {
         let ca_pem = self.host.certificate.tls()?.ca_pem;
         let key =
             config::text_file::read_pem(&self.ca_key.0).context("read the authority's key")?;
-        let link = authority::link(&self.host.state.trust.borrow(), provision::key_hash(&key)?);
+        let cross_signed_certificate = authority::link(&self.host.state.trust.borrow(), provision::key_hash(&key)?);
         let authority = Authority::load(subject.cluster, String::from_utf8(ca_pem.clone())?, key)?;
         let (earliest, latest) = self.host.clocks.between();
         let mut certificate =
             authority.sign(&subject, public_key, earliest.before(BACKDATED_BY), latest)?;
-        certificate.extend(link);
+        certificate.extend(cross_signed_certificate);
         tracing::warn!(host = %member, "signed a stopgap: the certificate is out of date, and nobody leads");
         Ok((certificate.into_bytes(), ca_pem))
     }

@@ -196,8 +196,8 @@ impl UsageTask {
                 (server_health.service.phones, server_health.service.calls)
             });
         }
-        let book = views.compute.usage();
-        self.meter.open.forget_recorded(local_host, book);
+        let usage_book = views.compute.usage();
+        self.meter.open.forget_recorded(local_host, usage_book);
         let clocks = Clocks {
             wall: host.clocks.now().wall,
             boot: &self.boot,
@@ -206,8 +206,8 @@ impl UsageTask {
         self.meter.advance(
             &readings,
             clocks,
-            book.calendar(),
-            book.next_day(local_host),
+            usage_book.calendar(),
+            usage_book.next_day(local_host),
         );
     }
 
@@ -333,14 +333,14 @@ impl UsageTask {
     fn due_reports(&self) -> Vec<UsageReport> {
         let host = &self.shared.host;
         let views = self.shared.host.views();
-        let book = views.compute.usage();
+        let usage_book = views.compute.usage();
         let now = self.meter.proven_time();
-        let calendar = book.calendar();
+        let calendar = usage_book.calendar();
         // A day is complete only after a reading past its end.
         let local_report = self
             .meter
             .open
-            .report(host.identity.host, book, calendar.day_of(now));
+            .report(host.identity.host, usage_book, calendar.day_of(now));
         // A host without servers reads nothing.
         let now = if now == Timestamp::ZERO {
             host.clocks.now().wall
@@ -353,9 +353,9 @@ impl UsageTask {
                 .filter_map(|(owner, days)| match views.hosts.get(*owner)?.state {
                     HostState::Active => None,
                     HostState::Inactive { .. } => {
-                        days.report(*owner, book, calendar.day_of(now.before(STAND_IN_AFTER)))
+                        days.report(*owner, usage_book, calendar.day_of(now.before(STAND_IN_AFTER)))
                     }
-                    HostState::Removed => days.report(*owner, book, calendar.day_of(now).next()),
+                    HostState::Removed => days.report(*owner, usage_book, calendar.day_of(now).next()),
                 });
         local_report.into_iter().chain(reports_for_others).collect()
     }

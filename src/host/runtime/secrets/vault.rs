@@ -211,6 +211,7 @@ impl Vault {
         Ok(found)
     }
 
+    /// Runs a caller's request with a timeout, if this host is ready and may hold keys.
     async fn for_caller<T>(
         &self,
         work: impl Future<Output = anyhow::Result<T>>,

@@ -187,13 +187,13 @@ impl Sockets {
         let mut answered = BTreeSet::new();
         for send in 0..SENDS {
             for (number, (system, source)) in &unanswered {
-                let question = OptionsRequest {
+                let options_request = OptionsRequest {
                     token: &self.token,
                     round,
                     number: *number,
                     send,
                 };
-                let request = question.text(*system, *source);
+                let request = options_request.text(*system, *source);
                 if let Some(socket) = self.of(system.ip()) {
                     let _ = socket.send_to(request.as_bytes(), system).await; // No answer is a result, too.
                 }

@@ -54,14 +54,14 @@ pub(super) async fn test(
             (Some(TestOutcome::Unanswered), detail.to_owned()),
         );
     }
-    let passed = actions.passed(&answered).await;
+    let captured_sources = actions.passed(&answered).await;
     for answer in &answered {
-        if passed.get(&answer.number).is_none_or(BTreeSet::is_empty) {
+        if captured_sources.get(&answer.number).is_none_or(BTreeSet::is_empty) {
             let detail = "the packets do not pass this host";
             results.insert(answer.number, (None, detail.to_owned()));
         }
     }
-    let sources: BTreeSet<SocketAddr> = passed.values().flatten().copied().collect();
+    let sources: BTreeSet<SocketAddr> = captured_sources.values().flatten().copied().collect();
     let refusal = drop_all(actions, &sources).await;
     let undecided = |results: &BTreeMap<u32, _>| -> Vec<(u32, SocketAddr)> {
         systems

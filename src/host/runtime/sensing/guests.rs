@@ -54,7 +54,7 @@ fn of_bridge(device: &Path) -> Vec<[u8; 6]> {
 
 /// The addresses behind these ports in a bridge's table, without those of the ports themselves.
 fn learnt_on(ports: &BTreeSet<u16>, table: &[u8]) -> Vec<[u8; 6]> {
-    let learnt = |entry: &[u8; ENTRY_BYTES]| {
+    let learnt_mac = |entry: &[u8; ENTRY_BYTES]| {
         let [
             a,
             b,
@@ -74,7 +74,7 @@ fn learnt_on(ports: &BTreeSet<u16>, table: &[u8]) -> Vec<[u8; 6]> {
         (is_local == 0 && ports.contains(&u16::from_le_bytes([port_low, port_high])))
             .then_some([a, b, c, d, e, f])
     };
-    table.as_chunks().0.iter().filter_map(learnt).collect()
+    table.as_chunks().0.iter().filter_map(learnt_mac).collect()
 }
 
 #[cfg(test)]

@@ -85,7 +85,7 @@ impl Listener {
 
     /// The next datagram; `None` if none arrived within [`WAIT`].
     pub(crate) fn next(&mut self) -> std::io::Result<Option<Datagram<'_>>> {
-        let is_quiet = |error: &std::io::Error| {
+        let is_timeout = |error: &std::io::Error| {
             matches!(
                 error.kind(),
                 ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted
@@ -93,7 +93,7 @@ impl Listener {
         };
         let (length, sender) = match self.socket.recv_from(&mut self.datagram) {
             Ok(received) => received,
-            Err(error) if is_quiet(&error) => return Ok(None),
+            Err(error) if is_timeout(&error) => return Ok(None),
             Err(error) => return Err(error),
         };
         let bytes = self.datagram.get(..length).unwrap_or_default();

@@ -80,14 +80,14 @@ impl Reader {
             let system = pair.system;
             let shared_port = pair.shared_port;
             self.newest.0 = self.newest.0.max(until);
-            let known_sources = KnownSource {
+            let known_source = KnownSource {
                 source,
                 system,
                 accounts: pair.accounts,
                 shared_port,
                 is_trunk: pair.is_trunk,
             };
-            sensor_update.known_sources.push((known_sources, until));
+            sensor_update.known_sources.push((known_source, until));
         }
         sensor_update
     }

@@ -308,8 +308,8 @@ fn watch_device(device: &str, starting: Starting, settings: Settings) -> anyhow:
 
 fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
     let mut frames = 0;
-    let mut is_alarmed = false;
-    let mut watched = CaptureFilter {
+    let mut has_seen_attack = false;
+    let mut active_filter = CaptureFilter {
         has_marks: false,
         ..sensor.watched.clone()
     };
@@ -320,12 +320,12 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         if let Some(frame) = capture.next()? {
             is_capture_empty = false;
             sensor.read(|engine, findings| {
-                if watched.has_marks && sensors::is_marked(&frame) {
+                if active_filter.has_marks && sensors::is_marked(&frame) {
                     engine.marked_frame(&frame, findings);
                 } else {
                     engine.frame(&frame, findings);
                 }
-                is_alarmed |= engine.take_suspicion() || findings.iter().any(is_attack);
+                has_seen_attack |= engine.take_suspicion() || findings.iter().any(is_attack);
             })?;
             frames += 1;
             if frames < FRAMES_AT_ONCE {
@@ -334,18 +334,18 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         }
         frames = 0;
         sensor.read_guest_reports(is_capture_empty)?;
-        if std::mem::take(&mut is_alarmed) {
+        if std::mem::take(&mut has_seen_attack) {
             capture.hurry();
         }
         if sensor.housekeeping()? == Due::Yes {
             sensor.lost = capture.lost().unwrap_or(sensor.lost);
         }
-        if watched != sensor.watched
+        if active_filter != sensor.watched
             || (!capture.is_filtered() && next_filter <= sensor.next_report)
         {
-            watched.clone_from(&sensor.watched);
+            active_filter.clone_from(&sensor.watched);
             next_filter = sensor.next_report + FILTER_INTERVAL;
-            let filter_result = capture.watch(&watched.ports, watched.has_marks);
+            let filter_result = capture.watch(&active_filter.ports, active_filter.has_marks);
             sensor.host.send(&Report::Filter(
                 filter_result.map_err(|error| format!("{:#}", anyhow::Error::from(error))),
             ))?;

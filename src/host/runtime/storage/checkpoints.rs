@@ -278,20 +278,20 @@ impl CheckpointWorker {
     /// and the old ones that differed.
     fn replace(&mut self, commands: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
-        let report = |index| checkpoint_status(&host.state).rebuild = Some(index);
+        let report_progress = |index| checkpoint_status(&host.state).rebuild = Some(index);
         let saved = state::ahead_of(&self.history, &Folded::default(), self.applied(), &[]);
         let mut rebuilt = Box::new(saved.unwrap_or_default());
-        self.fold(&mut rebuilt, self.applied(), report)
+        self.fold(&mut rebuilt, self.applied(), report_progress)
             .context("fold chapters and log")?;
         let mut copy = rebuilt.clone();
         for _ in 0..MAX_HANDOVERS {
-            self.fold(&mut rebuilt, self.applied(), report)
+            self.fold(&mut rebuilt, self.applied(), report_progress)
                 .context("fold the log's tail")?;
             let offered = self.host.inbox.offer(Input::Folded(rebuilt));
             offered.map_err(|_| anyhow!("this host is too busy; ask again"))?;
             match answer(commands)? {
                 Handover::Taken { index, old } => {
-                    self.fold(&mut copy, index, report)
+                    self.fold(&mut copy, index, report_progress)
                         .context("fold the log's tail")?;
                     let differed = compare(index, &old, &copy);
                     return Ok((index, differed));

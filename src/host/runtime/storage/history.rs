@@ -336,11 +336,11 @@ impl Progress {
         let count = |from: LogIndex, upto: LogIndex| {
             u32::try_from(upto.get().saturating_sub(from.get())).unwrap_or(u32::MAX)
         };
-        let left = since.elapsed().saturating_mul(count(folded, upto)) / count(from, folded).max(1);
+        let time_left = since.elapsed().saturating_mul(count(folded, upto)) / count(from, folded).max(1);
         PastError::Folding {
             folded,
             upto,
-            left: left.clamp(Duration::from_secs(1), LONGEST_PAUSE),
+            left: time_left.clamp(Duration::from_secs(1), LONGEST_PAUSE),
         }
     }
 }

@@ -64,9 +64,9 @@ fn start(role: &WorkerRole, socket: UnixStream) -> Option<Child> {
     let started = socket
         .try_clone()
         .and_then(|socket| worker::command(socket.into()).arg(role.argument()).spawn());
-    let refusal =
+    let report_failure =
         |error| Sender::new(socket).send(&Hello::Err(format!("start a process: {error}")));
-    started.map_err(refusal).ok()
+    started.map_err(report_failure).ok()
 }
 
 fn end(mut child: Child) {

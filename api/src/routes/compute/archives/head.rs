@@ -133,6 +133,7 @@ fn check_root(start: &[u8]) -> Result<(), &'static str> {
             .entries()
             .is_ok_and(|all| all.raw(true).next().is_some_and(|first| first.is_ok()))
     };
+    // The other cases are the signatures of gzip or xz, LZO, bzip2, and Proxmox's VMA.
     match start {
         _ if has_entry() => Ok(()),
         [0x1f, 0x8b, ..] | [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Ok(()),

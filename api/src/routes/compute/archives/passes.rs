@@ -136,7 +136,7 @@ impl CommandSequence<'_> {
         import_result: &ImportResult,
         notes: &mut Vec<String>,
     ) {
-        let mut has_former = wanted.address.is_some() && wanted.address == import_result.address;
+        let mut has_former_address = wanted.address.is_some() && wanted.address == import_result.address;
         if let (None, Some(former)) = (wanted.address, import_result.address) {
             let request = NicRequest {
                 address: Some(former),
@@ -151,13 +151,13 @@ impl CommandSequence<'_> {
                     },
                 )
                 .await;
-            has_former = result.is_ok();
+            has_former_address = result.is_ok();
             notes.extend(refusal(
                 &format!("it has not got its old address {former}"),
                 result,
             ));
         }
-        if wanted.address.is_none() && !has_former {
+        if wanted.address.is_none() && !has_former_address {
             // Probe this address: unlike the old machine's, it must not be in use.
             let command = CommandBody::compute(ComputeCommand::AddAddress {
                 server: self.server,
@@ -167,7 +167,7 @@ impl CommandSequence<'_> {
                 probes::submit(self.app, &self.write.part_named(b"address"), command).await;
             notes.extend(refusal("it has no address", result));
         }
-        if has_former && wanted.mac.is_none() && import_result.mac.is_some() {
+        if has_former_address && wanted.mac.is_none() && import_result.mac.is_some() {
             let result = self
                 .change(
                     "mac",

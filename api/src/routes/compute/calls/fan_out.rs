@@ -258,10 +258,10 @@ async fn ask_hosts(
     question: &CallQuestion,
 ) -> CallAnswer {
     let answering = answering_hosts(app);
-    let systems_by_host = by_host(&app.ports.reads.views(), systems, |host| {
+    let hosts_to_ask = by_host(&app.ports.reads.views(), systems, |host| {
         answering.contains(&host)
     });
-    let answers = join_all(systems_by_host.into_iter().map(|(host, systems)| {
+    let answers = join_all(hosts_to_ask.into_iter().map(|(host, systems)| {
         let query = answering.contains(&host).then(|| CallQuery {
             systems,
             question: question.clone(),

@@ -50,6 +50,7 @@ fn choose(
     known: Vec<(String, ServerId)>,
     reason: &RefusalText,
 ) -> Result<SelectedServers, ApiError> {
+    // Exactly one of the two must be given: `all`, or a list of servers.
     if form.all != form.servers.is_empty() {
         return Err(ApiError::invalid_field(
             "vps",
@@ -114,15 +115,15 @@ async fn start_for_each(
     app: Arc<App>,
     write: IdempotentWrite,
     chosen: &SelectedServers,
-    next: impl Fn(&Compute, ServerId) -> Result<ServerAction, ApiError>,
+    action_for: impl Fn(&Compute, ServerId) -> Result<ServerAction, ApiError>,
 ) -> Result<SiteTasksStarted, ApiError> {
     let mut tasks = TaskPerServer::begin(Arc::clone(&app), write).await;
     for (name, id) in &chosen.servers {
-        let next = next(&app.ports.reads.views().compute, *id);
+        let action = action_for(&app.ports.reads.views().compute, *id);
         if chosen.is_single {
-            tasks.start(*id, name, next?).await?;
+            tasks.start(*id, name, action?).await?;
         } else {
-            tasks.start_or_skip(*id, name, next).await?;
+            tasks.start_or_skip(*id, name, action).await?;
         }
     }
     Ok(SiteTasksStarted {

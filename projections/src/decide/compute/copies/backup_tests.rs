@@ -101,11 +101,11 @@ impl Compute {
         let Some(cycle) = self.restore_test_cycle() else {
             return Vec::new();
         };
-        let free = self.datasets().filter(|dataset| {
+        let idle_datasets = self.datasets().filter(|dataset| {
             self.has_time_for_restore_test(dataset.place.host, now)
                 && !self.is_repository_busy(&dataset.name)
         });
-        let due = free.flat_map(|dataset| {
+        let due = idle_datasets.flat_map(|dataset| {
             self.servers().filter_map(move |server| {
                 let at = Some(server.backup_tests.get(&dataset.name)?.next_attempt(cycle))
                     .filter(|at| *at <= now)?;
@@ -157,11 +157,11 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn start_backup_test(&self) -> Option<Vec<Event>> {
         let now = self.now.clock;
         let due = self.compute.backups_to_test(self.now.clock);
-        let turn = (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
+        let rotation_index = (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
         due.iter()
             .min_by_key(|(at, _)| at)
             .into_iter()
-            .chain(due.get(turn))
+            .chain(due.get(rotation_index))
             .find_map(|(_, backup)| {
                 let place = self
                     .place_for_copy_of(

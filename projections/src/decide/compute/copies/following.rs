@@ -199,7 +199,7 @@ impl Rules<'_> {
                 && former.is_some_and(|former| {
                     self.compute
                         .point(server.id, point.id, former)
-                        .is_some_and(|twin| twin.purpose != *purpose)
+                        .is_some_and(|same_snapshot| same_snapshot.purpose != *purpose)
                 })
         };
         let is_on_substitute_host = |point: &RecoveryPoint| {
@@ -216,11 +216,11 @@ impl Rules<'_> {
                     .iter()
                     .filter(|other| other.place == *base_target)
                     .peekable();
-                let has_twin = points_at_target
+                let has_copy_on_substitute = points_at_target
                     .clone()
                     .any(|other| other.id == point.id && is_on_substitute_host(other));
                 point.place == server.place
-                    && (has_twin
+                    && (has_copy_on_substitute
                         || (points_at_target.peek().is_some()
                             && points_at_target.all(is_on_substitute_host)))
             }

@@ -43,7 +43,7 @@ impl Compute {
         let Some(point) = leftover.remains.kept_as() else {
             return;
         };
-        let granted = || {
+        let granted_spec = || {
             if self.has(Feature::GatewayFencing) {
                 self.granted_to(leftover.server).cloned()
             } else {
@@ -52,7 +52,7 @@ impl Compute {
         };
         let spec = task
             .and_then(|task| self.task(task)?.profile.clone())
-            .or_else(granted);
+            .or_else(granted_spec);
         self.abandoned
             .extend(spec.map(|spec| (point, (leftover.server, spec))));
     }

@@ -133,14 +133,14 @@ impl Compute {
                 .as_ref()
                 .is_none_or(|(ended_at, _)| *ended_at == at)
         };
-        let is_found = matches!(
+        let is_found_without_task = matches!(
             point.purpose,
             SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)
         ) && !self
             .task_that_created(point.id)
             .is_some_and(is_running_or_just_ended);
         // An expired backup that its repository has kept returns to its old position in the list.
-        let has_returned = is_found && self.is_pruned_elsewhere(point);
+        let has_returned = is_found_without_task && self.is_pruned_elsewhere(point);
         let is_later = |recovery_point: &RecoveryPoint| {
             has_returned
                 && recovery_point.purpose == point.purpose
@@ -164,7 +164,7 @@ impl Compute {
             was_reached,
             is_unseen,
             is_outdated,
-            is_found,
+            is_found: is_found_without_task,
             is_before_update,
             ..RecoveryPointFacts::default()
         };

@@ -53,14 +53,14 @@ impl Compute {
         if self.taken_over_by(server.id).is_some() {
             return None;
         }
-        let schedule = |suits: &dyn Fn(&ScheduleState) -> bool| {
+        let find_schedule_name = |suits: &dyn Fn(&ScheduleState) -> bool| {
             self.plans_of(server)
                 .find(|plan| suits(plan))
                 .map(|plan| plan.schedule.name.as_str())
         };
         let replication_schedule =
-            schedule(&|plan| plan.is_replication() && self.copies(plan, server));
-        let backup_schedule = schedule(&|plan| !plan.is_replication() && plan.selects(server));
+            find_schedule_name(&|plan| plan.is_replication() && self.copies(plan, server));
+        let backup_schedule = find_schedule_name(&|plan| !plan.is_replication() && plan.selects(server));
         let history = server.history;
         let is_excluded = server.profile.exclusion == BackupExclusion::Always;
         let has_backup = self
@@ -68,7 +68,7 @@ impl Compute {
             .iter()
             .any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
         let replication_gap = match replication_schedule {
-            Some(schedule) => {
+            Some(find_schedule_name) => {
                 let is_sent =
                     |point: &RecoveryPoint| matches!(point.purpose, SnapshotPurpose::SentToSite(_));
                 let has_point = self.replicas(server).next().is_some()
@@ -79,17 +79,17 @@ impl Compute {
                     .min()
                     == Some(true);
                 (!has_point)
-                    .then_some(ProtectionGap::NoRecoveryPoint(schedule))
-                    .or(is_outdated.then_some(ProtectionGap::Outdated(schedule)))
+                    .then_some(ProtectionGap::NoRecoveryPoint(find_schedule_name))
+                    .or(is_outdated.then_some(ProtectionGap::Outdated(find_schedule_name)))
             }
-            None => schedule(&|plan| {
+            None => find_schedule_name(&|plan| {
                 plan.is_replication() && !plan.follows_defaults && plan.selects(server)
             })
             .map(ProtectionGap::OnTarget),
         };
         let backup_gap = match backup_schedule {
-            Some(schedule) => {
-                (history.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(schedule))
+            Some(find_schedule_name) => {
+                (history.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(find_schedule_name))
             }
             None => (history.had_schedule && replication_schedule.is_none())
                 .then_some(ProtectionGap::NoSchedule),
@@ -107,14 +107,14 @@ impl Compute {
 
     fn missing_bridge<'a>(&'a self, server: &'a Server) -> Option<ProtectionGap<'a>> {
         let newest_host = self.replicas(server).next_back()?.place.host;
-        let lacked_by = |host| {
+        let network_lacked_by = |host| {
             self.networks_of(&server.profile)
                 .find(|network| self.bridge_trouble(network, host).is_some())
         };
-        let network = lacked_by(newest_host)?;
+        let network = network_lacked_by(newest_host)?;
         let is_lacking = self
             .replicas(server)
-            .all(|point| lacked_by(point.place.host).is_some());
+            .all(|point| network_lacked_by(point.place.host).is_some());
         is_lacking.then_some(ProtectionGap::NoBridge(newest_host, &network.bridge))
     }
 

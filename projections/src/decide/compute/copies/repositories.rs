@@ -510,7 +510,7 @@ impl Rules<'_> {
             state.keeps_all()
                 && kept_indices()
                     .iter()
-                    .all(|index| backups.get(*index) != Some(point))
+                    .all(|place| backups.get(*place) != Some(point))
         };
         let (expired, lost): (Vec<_>, Vec<_>) = self
             .compute
@@ -521,7 +521,7 @@ impl Rules<'_> {
         let lost = lost.into_iter().map(|point| {
             let RecoveryPoint {
                 id,
-                place: index,
+                place,
                 purpose,
                 taken_at,
                 ..
@@ -529,7 +529,7 @@ impl Rules<'_> {
             RecoveryPointLost {
                 subject: self.compute.subject_of(point),
                 point: id,
-                place: index,
+                place,
                 purpose,
                 taken_at,
             }

@@ -65,15 +65,15 @@ impl Rules<'_> {
             .compute
             .facts(point)
             .is_some_and(|facts| facts.was_reached);
-        let found = task.output_of(Step::Try)?;
-        if was_reached && *found == Output::TestBooted(true) {
+        let boot_output = task.output_of(Step::Try)?;
+        if was_reached && *boot_output == Output::TestBooted(true) {
             let detail = format!(
                 "the copy started, but answered no SIP from outside its subnet, which {name} did when it was \
                  copied; look at the firewall and the routes that it sets up at its start"
             );
             return Some(Problem::new(ProblemCode::EngineFailed, detail));
         }
-        if *found != Output::TestBooted(false) || !self.compute.expects_sip(point) {
+        if *boot_output != Output::TestBooted(false) || !self.compute.expects_sip(point) {
             return None;
         }
         let when = if self.compute.answered_sip(point) {
@@ -111,6 +111,7 @@ impl Rules<'_> {
         let Some(point) = self.compute.point_booted_by(task) else {
             return;
         };
+        // `None`: the test says nothing. `Some(None)`: it passed. `Some(Some(_))`: it failed.
         let verdict = match ending {
             TaskOutcome::Completed => Some(None),
             // A snapshot that has passed a check stays good if a later check cannot even boot it.
@@ -136,15 +137,15 @@ impl Rules<'_> {
             TaskOutcome::Failed(problem) => Some(Some(problem.clone())),
             TaskOutcome::Cancelled(_) => None,
         };
-        let all: Vec<&RecoveryPoint> = self.compute.peers_of(point).collect();
-        if all.first() == Some(&point)
+        let peers: Vec<&RecoveryPoint> = self.compute.peers_of(point).collect();
+        if peers.first() == Some(&point)
             && let Some(dataset) = self.compute.dataset_of(point)
         {
             let has_passed = |peer: &RecoveryPoint| match &verdict {
                 Some(problem) if peer.id == point.id => Some(problem.is_none()),
                 Some(_) | None => self.compute.has_passed(peer),
             };
-            leftovers.extend(self.surplus_backups(dataset, &all, has_passed));
+            leftovers.extend(self.surplus_backups(dataset, &peers, has_passed));
         }
         events.extend(verdict.map(|problem| self.point_tested_event(point, problem)));
     }

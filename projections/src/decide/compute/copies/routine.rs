@@ -110,7 +110,7 @@ impl Compute {
     /// The given servers whose next copy can be a routine copy, which needs no task.
     fn routine_among(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
         // A change to a better target can wait, so it does not queue behind a full copy.
-        let mut new_targets = if self.has_full_replication() {
+        let mut new_target_count = if self.has_full_replication() {
             MAX_NEW_TARGETS
         } else {
             0
@@ -145,9 +145,9 @@ impl Compute {
                 .filter(|host| *host != base.place.host);
             let needs_full_copy =
                 better_host.is_some_and(|host| !self.needs_only_changes(server, host));
-            new_targets += usize::from(needs_full_copy);
+            new_target_count += usize::from(needs_full_copy);
             has_usable_base
-                && (better_host.is_none() || (needs_full_copy && new_targets > MAX_NEW_TARGETS))
+                && (better_host.is_none() || (needs_full_copy && new_target_count > MAX_NEW_TARGETS))
         };
         servers
             .iter()

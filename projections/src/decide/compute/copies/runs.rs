@@ -380,10 +380,10 @@ impl Rules<'_> {
         let task = self
             .compute
             .task_from_start_event(&started, self.command.id, self.now.log);
-        let is_left_out = self.compute.awaits_move(server)
+        let is_skipped = self.compute.awaits_move(server)
             || self.compute.has_outdated_volume(server.id)
             || (plan.follows_defaults && !plan.selects(server));
-        let cancelled = is_left_out.then(|| TaskOutcome::Cancelled(self.actor()));
+        let cancelled = is_skipped.then(|| TaskOutcome::Cancelled(self.actor()));
         let end = cancelled
             .or(problem.map(TaskOutcome::Failed))
             .map(|outcome| self.end(&task, outcome));

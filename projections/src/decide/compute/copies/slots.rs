@@ -34,7 +34,7 @@ impl Slots {
     /// An endless iterator over the slots strictly after `time`, in order.
     pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
         // The leader asks for the next slot often, so a binary search skips the day's earlier ones.
-        let minutes = move |day| {
+        let remaining_minutes_of = move |day| {
             let slots: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY)
                 .step_by(self.cycle.into())
                 .collect();
@@ -44,7 +44,7 @@ impl Slots {
         };
         let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
         let slots = days.flat_map(move |day| {
-            minutes(day).map(move |minute| self.calendar.minute_of(day, minute))
+            remaining_minutes_of(day).map(move |minute| self.calendar.minute_of(day, minute))
         });
         // When daylight saving skips an hour, its slots all fall on one moment. Keep one of them.
         let mut previous = time;

@@ -38,13 +38,13 @@ impl Compute {
         self.last_target(plan, server).filter(|host| {
             let now = self.routines.round_at.max(plan.claimed_until);
             let is_expected = self.expected_until(*host).is_some_and(|end| now < end);
-            let has_left_it = server
+            let is_former_host = server
                 .former_place
                 .as_ref()
                 .is_some_and(|place| place.host == *host);
             match self.pool_for_copy(*host, server) {
-                Some(_) => !(has_left_it && self.is_draining(*host)),
-                None => is_expected && !has_left_it,
+                Some(_) => !(is_former_host && self.is_draining(*host)),
+                None => is_expected && !is_former_host,
             }
         })
     }
@@ -193,7 +193,7 @@ impl Compute {
         let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
         let rank = |place: &PoolRef| {
             let host = place.host;
-            let is_other = Some(place.host) != present_target;
+            let is_new_target = Some(place.host) != present_target;
             let memory_after_failover = loads.after_failover(server, host);
             let obstacles = (
                 self.usable_pool(
@@ -204,23 +204,23 @@ impl Compute {
                     },
                 )
                 .is_none(),
-                !is_other && plan.failing.contains(&server.id) && !has_points(host),
+                !is_new_target && plan.failing.contains(&server.id) && !has_points(host),
                 !self.has_room_beside(
                     place,
                     &server.profile,
                     memory_after_failover.saturating_sub(server.profile.memory_bytes),
                 ),
-                is_other && (self.is_draining(host) || self.is_nearly_full(place)),
+                is_new_target && (self.is_draining(host) || self.is_nearly_full(place)),
             );
             let has_base = self.needs_only_changes(server, host);
-            let has_left_it = server
+            let is_former_host = server
                 .former_place
                 .as_ref()
                 .is_some_and(|former| former.host == host);
             let cost = (
-                !(has_base && has_left_it && !self.is_draining(host)),
+                !(has_base && is_former_host && !self.is_draining(host)),
                 !has_base,
-                is_other,
+                is_new_target,
             );
             (
                 obstacles,

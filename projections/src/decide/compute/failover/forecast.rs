@@ -95,16 +95,16 @@ impl Compute {
                 self.failover_after(server, failure, now),
             ) {
                 (None, _) => Survival::NoReplica,
-                (Some(at), _) if !server.is_on => Survival::SwitchedOff(at),
-                (Some(at), _) if !keeps_majority => {
-                    Survival::NeedsPerson(at, ManualReason::NoMajority)
+                (Some(target), _) if !server.is_on => Survival::SwitchedOff(target),
+                (Some(target), _) if !keeps_majority => {
+                    Survival::NeedsPerson(target, ManualReason::NoMajority)
                 }
-                (Some(at), None) => Survival::NeedsPerson(at, ManualReason::Manual),
-                (Some(at), Some(Err(hold))) => Survival::NeedsPerson(at, ManualReason::Held(hold)),
-                (Some(_), Some(Ok(at))) => Survival::FailsOver(at),
+                (Some(target), None) => Survival::NeedsPerson(target, ManualReason::Manual),
+                (Some(target), Some(Err(hold))) => Survival::NeedsPerson(target, ManualReason::Held(hold)),
+                (Some(_), Some(Ok(target))) => Survival::FailsOver(target),
             };
-            if let Survival::FailsOver(at) = outcome {
-                *memory.entry(at.host).or_default() += server.profile.memory_bytes;
+            if let Survival::FailsOver(target) = outcome {
+                *memory.entry(target.host).or_default() += server.profile.memory_bytes;
             }
             outcomes.push((server, outcome));
         }

@@ -212,13 +212,13 @@ impl Compute {
 
     /// The servers that should begin another stage, with that stage.
     pub(in crate::decide::compute) fn next_stages(&self) -> Vec<(ServerId, FenceStage)> {
-        let is_of_use = !self.fencing.servers.is_empty()
+        let is_gateway_fencing_used = !self.fencing.servers.is_empty()
             || self
                 .fencing
                 .networks
                 .values()
                 .any(|network| network.has_answered && network.fence == NetworkFence::Gateway);
-        if !is_of_use {
+        if !is_gateway_fencing_used {
             return Vec::new();
         }
         self.servers()

@@ -212,6 +212,7 @@ impl Compute {
         }
     }
 
+    /// How long after a lease of this length began the server is certainly off the network.
     fn wait_for(&self, server: &Server, lease: Duration) -> Duration {
         let policy = self.leases_of(server.place.host).policy;
         #[cfg(bug = "old_host_not_awaited")]
@@ -289,17 +290,17 @@ impl Rules<'_> {
     /// servers that only it could take over, since their hosts may have no majority afterwards.
     pub(in crate::decide::compute) fn set_lease_policy(
         &self,
-        replaced: Timestamp,
+        replaced_since: Timestamp,
         policy: LeasePolicy,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         #[cfg(bug = "late_terms_accepted")]
-        let replaced = match log_format::planted::is_on("late_terms_accepted") {
+        let replaced_since = match log_format::planted::is_on("late_terms_accepted") {
             true => self.compute.leases_of(host).since,
-            false => replaced,
+            false => replaced_since,
         };
         self.compute.host(host)?;
-        if self.compute.leases_of(host).since != replaced {
+        if self.compute.leases_of(host).since != replaced_since {
             return None;
         }
         let is_freed = |server: &&Server| {

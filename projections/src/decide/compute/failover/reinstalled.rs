@@ -232,6 +232,7 @@ impl Rules<'_> {
         Ok(self.set_aside(place, id, server.epoch))
     }
 
+    /// The events that make a host keep a server's volume as data left behind.
     pub(in crate::decide::compute) fn set_aside(
         &self,
         place: &PoolRef,

@@ -43,6 +43,7 @@ impl Compute {
         };
         let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
         let is_only_on_host = |added: &&AddedImage| {
+            // `false` sorts first, so this holds if there is a place and all are on the host.
             added.places.iter().map(|place| place.host == host).min() == Some(true)
         };
         let sources = self.sites().filter(|state| {
@@ -68,6 +69,7 @@ impl Compute {
         }
     }
 
+    /// Whether a dataset survives the removal of its host, because its data is in a repository.
     fn outlives_host(&self, dataset: &str) -> bool {
         #[cfg(bug = "repository_goes_with_host")]
         if log_format::planted::is_on("repository_goes_with_host") {

@@ -208,7 +208,7 @@ impl<'a> Rules<'a> {
         Ok(defined.into_iter().chain(changes).collect())
     }
 
-    /// The event that sets a network's name servers and NAT; `None` if nothing would change.
+    /// The event that sets a network's name servers and NAT; no event if nothing would change.
     fn set_services(
         &self,
         network: &ServerNetwork,

@@ -303,6 +303,7 @@ impl Compute {
             .collect()
     }
 
+    /// An address of a server whose packets still pass `host`, and the reason.
     fn dependence(&self, server: &Server, host: HostId) -> Option<(IpAddr, Dependence)> {
         if let Some(forwards) = server
             .forwards()

@@ -149,6 +149,7 @@ impl Compute {
         self.update_holders_of(id);
     }
 
+    /// Forgets the hook results of the affected addresses, so that their hosts run the hooks again.
     pub(in crate::decide::compute) fn run_hooks_again(
         &mut self,
         is_affected: impl Fn(IpAddr, &Holder) -> bool,
@@ -165,6 +166,7 @@ impl Compute {
         }
     }
 
+    /// Chooses the holder again for each movable address that a server has, or has held until now.
     fn update_holders_of(&mut self, id: ServerId) {
         let is_movable = |address: &&NicAddress| {
             let routing = self

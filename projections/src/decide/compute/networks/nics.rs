@@ -256,7 +256,7 @@ impl Rules<'_> {
         let Some((primary, first)) = former.next() else {
             return self.assign_first_address(&mut spec, request).map(|()| spec);
         };
-        let reuse =
+        let request_reusing =
             |spec: &ServerSpec, nic: &Nic, address: &NicAddress, network: &ServerNetwork| {
                 let is_wanted = addresses != OldAddresses::Replaced
                     && network.name.eq_ignore_ascii_case(&address.network);
@@ -295,7 +295,7 @@ impl Rules<'_> {
         let Some(network) = self.network_for(request, &old.customer, Some(&first.network))? else {
             return Ok(spec);
         };
-        let reused = reuse(&spec, primary, first, network);
+        let reused = request_reusing(&spec, primary, first, network);
         let chosen = NicRequest {
             network: None,
             address: request
@@ -326,7 +326,7 @@ impl Rules<'_> {
             former.filter(|(nic, _)| !has_left_bridge || nic.number != primary.number)
         {
             if let Some(network) = self.former_network(&address.network, &old.customer) {
-                let request = reuse(&spec, nic, address, network);
+                let request = request_reusing(&spec, nic, address, network);
                 self.assign_address(&mut spec, network, &request, nic.number)?;
             }
         }
@@ -345,8 +345,8 @@ impl Rules<'_> {
             .filter(|network| [customer, SYSTEM].contains(&network.customer.as_str()))
     }
 
-    /// Chooses the network for a requested address. `usual` is the default: a network that the
-    /// server or its original already uses.
+    /// Chooses the network for a requested address. `default_network` is one that the server or its
+    /// original already uses.
     pub(in crate::decide::compute) fn network_for(
         &self,
         request: &NicRequest,
@@ -390,12 +390,12 @@ impl Rules<'_> {
                 .next()
                 .map(|first| matching.next().is_none().then_some(first))
         };
-        let preferred = sole_network(&|network| network.customer == customer)
+        let preferred_network = sole_network(&|network| network.customer == customer)
             .or_else(|| sole_network(&|network| self.compute.is_offered(network, customer)));
         let default_network = if customer == SYSTEM {
             default_network
         } else {
-            default_network.or(preferred.flatten())
+            default_network.or(preferred_network.flatten())
         };
         match (default_network, usable.next(), usable.next(), request.mac) {
             (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),

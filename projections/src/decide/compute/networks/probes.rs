@@ -53,7 +53,7 @@ impl Compute {
         let assignable_range = self
             .policy_of(network)
             .give
-            .map(|give| (number_of(give.first), number_of(give.last)));
+            .map(|span| (number_of(span.first), number_of(span.last)));
         let is_wide =
             |(first, last): &(u128, u128)| last.saturating_sub(*first) >= MIN_CONTROL_SPAN;
         let (first, last) = assignable_range.filter(is_wide).unwrap_or(whole_range);

@@ -319,6 +319,8 @@ impl<'a> Rules<'a> {
         self.certificate_changed(known.server, &name, change)
     }
 
+    /// The event for a change of a certificate. A customer's user may change only the names given
+    /// to that customer, and within its weekly number of orders.
     fn certificate_changed(
         &self,
         server: Option<&'a Server>,

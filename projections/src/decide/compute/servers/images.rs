@@ -284,13 +284,13 @@ impl<'a> Rules<'a> {
         let Source::Added(id) = source else {
             return Ok(());
         };
-        let is_in_reach = |added: &&AddedImage| {
+        let is_on_active_host = |added: &&AddedImage| {
             added
                 .places
                 .iter()
                 .any(|at| self.silent_since(at.host).is_none())
         };
-        self.compute.image(*id).filter(|added| !is_in_reach(added)).map_or(Ok(()), |added| {
+        self.compute.image(*id).filter(|added| !is_on_active_host(added)).map_or(Ok(()), |added| {
             let name = &added.image.name;
             let detail =
                 format!("no host that holds the image {name} answers; wait, or remove it and add it again");

@@ -31,7 +31,7 @@ impl<'a> Rules<'a> {
         new: NewServer,
         options: Vec<ServerOption>,
         setup: Option<SealedSetup>,
-        is_anywhere: bool,
+        may_use_any_host: bool,
     ) -> Decided {
         self.rights.require(Privilege::ServerEdit)?;
         self.check_new_name(&new.name)?;
@@ -86,7 +86,7 @@ impl<'a> Rules<'a> {
             new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
         let host = new.host.unwrap_or(self.command.origin.host);
         let has_affinity = !(profile.apart_from().is_empty() && profile.together_with().is_empty());
-        let is_spread = (is_anywhere || has_affinity)
+        let is_spread = (may_use_any_host || has_affinity)
             && new.host.is_none()
             && !matches!(new.source, Source::Image(_));
         let place = match is_spread.then(|| self.place_for_spread(needs)).flatten() {

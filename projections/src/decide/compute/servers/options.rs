@@ -188,7 +188,7 @@ pub(in crate::decide::compute) fn check_option(
 pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOption) -> bool {
     let current = spec.options.as_slice();
     let new = std::slice::from_ref(option);
-    let lifts =
+    let raises_limit =
         |current: Option<&u32>, new: u32| current.is_some_and(|current| new == 0 || *current < new);
     match option {
         ServerOption::Cpus(_) | ServerOption::TimeZone(_) | ServerOption::Disk(_) => false,
@@ -225,8 +225,8 @@ pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOp
             ServerOption::swap_limit(current, spec.memory_bytes)
                 < ServerOption::swap_limit(new, spec.memory_bytes)
         }
-        ServerOption::Io(mbps) => lifts(ServerOption::io_mbps(current), *mbps),
-        ServerOption::Bandwidth(mbps) => lifts(ServerOption::bandwidth_mbps(current), *mbps),
+        ServerOption::Io(mbps) => raises_limit(ServerOption::io_mbps(current), *mbps),
+        ServerOption::Bandwidth(mbps) => raises_limit(ServerOption::bandwidth_mbps(current), *mbps),
         ServerOption::AddressFilter(filter) => {
             ![AddressFilter::On, spec.address_filter()].contains(filter)
         }

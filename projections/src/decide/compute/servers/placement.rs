@@ -186,6 +186,8 @@ impl Compute {
             })
     }
 
+    /// The host's best pool for these needs: a local one first, then one that is not broken, then
+    /// one that is not nearly full.
     fn pool_for(
         &self,
         host: HostId,

@@ -165,6 +165,7 @@ impl<'a> Rules<'a> {
             .then(|| self.restart(id).ok())?
     }
 
+    /// Finds a server, if it is on the host that has sent this command.
     pub(in crate::decide::compute) fn server_of_reporter(
         &self,
         id: ServerId,

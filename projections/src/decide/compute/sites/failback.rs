@@ -158,6 +158,7 @@ impl Rules<'_> {
         Ok(events)
     }
 
+    /// The events that bring a server's location and power in line with what a site has answered.
     fn follow_site(
         &self,
         site: &str,

@@ -66,6 +66,7 @@ fn hold_deadlines(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
 }
 
 impl Compute {
+    /// When a source's point arrived, and the bytes that it counts against the quota.
     fn arrival_of(&self, point: &RecoveryPoint) -> (Timestamp, u64) {
         self.facts(point)
             .and_then(|facts| facts.arrival)
@@ -426,15 +427,15 @@ impl Rules<'_> {
         &self,
         server: ServerId,
         policy: &SourcePolicy,
-        newest: usize,
+        kept_count: usize,
     ) -> Vec<Leftover> {
-        let newest = newest.min(MAX_KEPT_POINTS as usize);
+        let kept_count = kept_count.min(MAX_KEPT_POINTS as usize);
         let older = self
             .compute
             .held_points(server, policy)
             .into_iter()
             .rev()
-            .skip(newest);
+            .skip(kept_count);
         let expired = older
             .filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_task(point));
         expired.map(|(point, _)| snapshot(point)).collect()

@@ -209,7 +209,7 @@ impl Compute {
             ReplicationInterval::Default if !self.is_shared(&server.place) => defaults.copy_minutes,
             ReplicationInterval::Default | ReplicationInterval::Off => None,
         };
-        let is_raised = explicit.iter().any(|plan| {
+        let has_automatic_job = explicit.iter().any(|plan| {
             plan.schedule.destination.is_host() && plan.failover.mode == FailoverMode::Automatic
         });
         let backups = match (server.profile.backup(), &defaults.backup) {
@@ -229,7 +229,7 @@ impl Compute {
                     minutes,
                 )
             }),
-            failover: if is_raised {
+            failover: if has_automatic_job {
                 FailoverMode::Automatic
             } else {
                 defaults.failover

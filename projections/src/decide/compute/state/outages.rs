@@ -492,7 +492,8 @@ impl Compute {
         }
     }
 
-    /// `served_until` is when the server last answered, although its host had a fault.
+    /// Begins or ends a server's outage as its host's state demands. `served_until` is when the
+    /// server last answered, although its host had a fault.
     fn follow_fault(
         &mut self,
         id: ServerId,

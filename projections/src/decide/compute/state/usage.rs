@@ -262,7 +262,7 @@ impl UsageBook {
     pub fn month_with(
         &self,
         month: Month,
-        further: impl Iterator<Item = ServerUsage>,
+        extra_rows: impl Iterator<Item = ServerUsage>,
     ) -> Vec<ServerUsage> {
         let recorded = self
             .months
@@ -271,7 +271,7 @@ impl UsageBook {
             .flat_map(BTreeMap::values)
             .cloned();
         let mut rows = BTreeMap::new();
-        for mut row in recorded.chain(further) {
+        for mut row in recorded.chain(extra_rows) {
             if let Some(name) = self
                 .customer_of(&row.subject)
                 .and_then(|payer| payer.returned_as.as_ref())

@@ -25,7 +25,7 @@ use crate::decide::{Refused, Rejection, SYSTEM};
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn cancel(&self, id: TaskId) -> Decided {
-        let reaches = |task: &&Task| {
+        let is_visible = |task: &&Task| {
             self.rights.reaches(
                 task.subject
                     .as_ref()
@@ -35,7 +35,7 @@ impl Rules<'_> {
         let task = self
             .compute
             .task(id)
-            .filter(reaches)
+            .filter(is_visible)
             .ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
         let refuse = |why: &str| {
             Err(Refused::conflict(

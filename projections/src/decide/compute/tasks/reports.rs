@@ -25,6 +25,8 @@ const RETRIES: u8 = 3;
 const INACTIVE_HOST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Rules<'_> {
+    /// The events that follow from a host's report. `Report::Due` takes the first piece of the
+    /// leader's periodic work that is due.
     pub(in crate::decide::compute) fn report(&self, report: Report) -> Vec<Event> {
         match report {
             Report::Capabilities {

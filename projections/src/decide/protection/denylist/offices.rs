@@ -58,10 +58,10 @@ pub(super) fn narrowed(
         ));
     }
     // An empty list must not replace that of a block in force.
-    let mut block = model.addresses.blocks.at_systems(address, at);
+    let mut blocks_at_systems = model.addresses.blocks.at_systems(address, at);
     let may_have_phones = offence.scope == scope
         || known_sources_in(scope).any(|pair| pair.system == victim)
-        || block.any(|block| (block.scope, block.system) == (scope, Some(victim)));
+        || blocks_at_systems.any(|blocks_at_systems| (blocks_at_systems.scope, blocks_at_systems.system) == (scope, Some(victim)));
     let empty_list = PhonesSpared {
         source,
         system: victim,

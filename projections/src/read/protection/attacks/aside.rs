@@ -136,8 +136,7 @@ impl Outline {
             dropped,
         }) = self;
         let load_segment = |storage| match storage {
-            SegmentStorage::Here(load_segment) => Ok(Arc::new(load_segment)),
-            SegmentStorage::Apart(name) => find(name).map(|Part(load_segment)| load_segment),
+            SegmentStorage::Here(segment) => Ok(Arc::new(segment)), SegmentStorage::Apart(name) => find(name).map(|Part(segment)| segment),
         };
         let segments = segments
             .into_iter()

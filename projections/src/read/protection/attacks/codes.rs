@@ -28,10 +28,10 @@ pub(super) fn short(index: usize) -> u16 {
 
 impl Codes {
     /// Indexes into a dictionary of `values` values.
-    pub(super) fn new(codes: Vec<u16>, values: usize) -> Self {
+    pub(super) fn new(codes: Vec<u16>, value_count: usize) -> Self {
         match ZEROS.get(..codes.len()) {
-            Some(zeros) if values <= 1 => Self::Few(Cow::Borrowed(zeros)),
-            _ if values <= 256 => {
+            Some(zeros) if value_count <= 1 => Self::Few(Cow::Borrowed(zeros)),
+            _ if value_count <= 256 => {
                 Self::Few(codes.iter().map(|code| code.to_le_bytes()[0]).collect())
             }
             _ => Self::Many(codes),
@@ -87,13 +87,13 @@ impl Codes {
     }
 
     /// The number of rows in a range for each of `values` values.
-    pub(super) fn counts(&self, range: Range<usize>, values: usize) -> Vec<u32> {
+    pub(super) fn counts(&self, range: Range<usize>, value_count: usize) -> Vec<u32> {
         match self {
             Self::Few(Cow::Borrowed(zeros)) => {
-                vec![u32::try_from(part(zeros, range).len()).unwrap_or(u32::MAX); values]
+                vec![u32::try_from(part(zeros, range).len()).unwrap_or(u32::MAX); value_count]
             }
-            Self::Few(codes) => counts(part(codes, range), values),
-            Self::Many(codes) => counts(part(codes, range), values),
+            Self::Few(codes) => counts(part(codes, range), value_count),
+            Self::Many(codes) => counts(part(codes, range), value_count),
         }
     }
 
@@ -138,14 +138,14 @@ fn part<T>(codes: &[T], range: Range<usize>) -> &[T] {
     codes.get(range).unwrap_or_default()
 }
 
-fn counts<T: Copy + Into<usize>>(codes: &[T], values: usize) -> Vec<u32> {
+fn counts<T: Copy + Into<usize>>(codes: &[T], value_count: usize) -> Vec<u32> {
     // Adjacent rows often have the same value. Several sets of counters keep their increments from
     // depending on each other.
     const LANES: usize = 4;
-    let values_per_lane = if codes.len() / LANES < values {
+    let values_per_lane = if codes.len() / LANES < value_count {
         0
     } else {
-        values
+        value_count
     };
     let (groups, rest) = if values_per_lane == 0 {
         (&[][..], codes)
@@ -164,7 +164,7 @@ fn counts<T: Copy + Into<usize>>(codes: &[T], values: usize) -> Vec<u32> {
         }
     }
     let mut counts: Vec<u32> = lanes.iter().map(|counts| counts.iter().sum()).collect();
-    counts.resize(values, 0);
+    counts.resize(value_count, 0);
     for code in rest {
         if let Some(count) = counts.get_mut((*code).into()) {
             *count += 1;

@@ -151,6 +151,7 @@ pub(super) fn recoded<'a>(
     all
 }
 
+/// Replaces each code with its entry in `new_codes`.
 fn replace(codes: &mut [u16], new_codes: &[usize]) {
     for code in codes {
         *code = new_codes

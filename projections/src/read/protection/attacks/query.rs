@@ -377,13 +377,13 @@ fn skipping<T>(skip: &mut usize, items: impl Iterator<Item = T>) -> impl Iterato
 fn first<T: Copy>(
     mut counts: Vec<(T, usize)>,
     limit: usize,
-    shared: impl Fn(T) -> Shared,
+    to_group_value: impl Fn(T) -> Shared,
 ) -> Vec<(Shared, usize)> {
     counts.sort_by_key(|(_, count)| Reverse(*count));
     counts
         .into_iter()
         .take(limit)
-        .map(|(item, count)| (shared(item), count))
+        .map(|(item, count)| (to_group_value(item), count))
         .collect()
 }
 

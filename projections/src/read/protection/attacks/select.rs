@@ -76,10 +76,10 @@ impl<'a> Selector<'a> {
             }
             let mut values = values(condition, finder.as_ref(), segment);
             values.retain(|(_, codes)| !codes.is_empty());
-            let fits_all = values
+            let matches_every_row = values
                 .iter()
                 .any(|(rows, codes)| codes.len() == rows.values());
-            if !fits_all && !values.is_empty() {
+            if !matches_every_row && !values.is_empty() {
                 let columns = values
                     .iter()
                     .map(|(rows, codes)| (0, rows.having(codes)))
@@ -88,7 +88,7 @@ impl<'a> Selector<'a> {
                     columns,
                     is_excluded: *is_excluded,
                 });
-            } else if fits_all == *is_excluded {
+            } else if matches_every_row == *is_excluded {
                 return None;
             }
         }
@@ -150,8 +150,8 @@ fn values<'s>(
     } = segment;
     let containing = |column: &'s Column<_>| (&column.rows, texts(column, finder));
     match condition {
-        Condition::Anywhere(text, meant) => vec![
-            some(hosts, |host| meant.contains(&host)),
+        Condition::Anywhere(text, wanted_hosts) => vec![
+            some(hosts, |host| wanted_hosts.contains(&host)),
             (&sources.rows, sources.values.fitting(text)),
             (&victims.rows, victims.values.fitting(text)),
             containing(agents),
@@ -164,7 +164,7 @@ fn values<'s>(
         Condition::Kind(kind) => vec![some(kinds, |value| value == *kind)],
         Condition::Rule(rule) => vec![some(rules, |value| value == *rule)],
         Condition::Country(country) => vec![some(countries, |value| value == *country)],
-        Condition::Host(meant) => vec![some(hosts, |host| meant.contains(&host))],
+        Condition::Host(wanted_hosts) => vec![some(hosts, |host| wanted_hosts.contains(&host))],
         Condition::Owned(_) => Vec::new(), // See `owned`.
         Condition::System { ranges, is_within } => {
             vec![(

@@ -130,7 +130,7 @@ impl World {
         }
         let data = self
             .server(server)
-            .and_then(|known| self.volume(server, known.place.host));
+            .and_then(|record| self.volume(server, record.place.host));
         if let (Some(data), true) = (data, task.has_own_epoch()) {
             self.judge.newest.insert(server, data);
             if matches!(task.work, TaskKind::Rollback { .. }) {

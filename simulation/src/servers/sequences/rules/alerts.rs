@@ -66,7 +66,7 @@ impl World {
 
     /// Whether phones reach a server, and it can write.
     fn serves(&self, server: &Server) -> bool {
-        let hinders = |fault: &HostFault| match fault {
+        let prevents_service = |fault: &HostFault| match fault {
             HostFault::Uplink(_) => !server.profile.nics.is_empty(),
             HostFault::Pool(pool) => *pool == server.place.pool,
             HostFault::Stalled
@@ -100,7 +100,7 @@ impl World {
                     }))
             && !self.source.site.phones.has_hung_servers(server.place.host)
             && self.source.is(server.place.host, |machine| {
-                machine.power == Power::On && !machine.faults.iter().any(hinders)
+                machine.power == Power::On && !machine.faults.iter().any(prevents_service)
             })
     }
 

@@ -241,8 +241,8 @@ impl World {
         self.check_writes(Check::WriteLost, &stored_writes, &[], "is on no disk");
     }
 
-    /// Checks that `held` has every write that must still exist. Data in `exempted` covers a write
-    /// as well.
+    /// Checks that `stored_writes` has every write that must still exist. Data in `exempted` covers
+    /// a write as well.
     fn check_writes(
         &mut self,
         check: Check,

@@ -62,7 +62,7 @@ impl World {
     /// Checks that a server which is restricted to domestic calls has that filter, wherever it now
     /// runs. The order does not reach an absent host, but a filter that was once seen must stay.
     pub(super) fn check_restrictions(&mut self) {
-        let seen = |(guest, definition, _): OnlineServer<'_>| {
+        let filter_state = |(guest, definition, _): OnlineServer<'_>| {
             (
                 guest,
                 definition.name.clone(),
@@ -70,13 +70,13 @@ impl World {
             )
         };
         for ((side, host, id), name, has_filter) in
-            Vec::from_iter(self.online_servers(false).map(seen))
+            Vec::from_iter(self.online_servers(false).map(filter_state))
         {
-            let Some(has_had_it) = self.judge.restricted.get_mut(&(side, id)) else {
+            let Some(has_had_filter) = self.judge.restricted.get_mut(&(side, id)) else {
                 continue;
             };
-            *has_had_it |= has_filter;
-            let has_missed_order = !*has_had_it && !self.source.follows(host);
+            *has_had_filter |= has_filter;
+            let has_missed_order = !*has_had_filter && !self.source.follows(host);
             if !has_filter {
                 let detail = format!("{name} may call abroad again");
                 self.find_unless(
@@ -160,13 +160,13 @@ impl World {
         });
         let is_last = !others.any(|other| other != new && self.ancestor(other) == ancestor);
         drop(others);
-        let is_cut_off = self
+        let lacks_trunks = self
             .server(new)
             .is_some_and(|server| !has_trunks(&server.profile.options));
         let is_certain = new.0 == Side::Source
             && has_run_at_source
             && !self.judge.deleted_at_site.contains(&ancestor);
-        if is_last && is_cut_off && has_trunks(&original_spec.options) {
+        if is_last && lacks_trunks && has_trunks(&original_spec.options) {
             self.find_unless(
                 Check::TrunkLost,
                 &[(!is_certain, Exemption::OriginalUnknown)],
@@ -183,9 +183,9 @@ impl World {
     /// starts a deleted one.
     pub(super) fn note_twin_at_site(&mut self, id: ServerId) {
         let new = (Side::Site, id);
-        let of = (Side::Source, other_id(id));
-        self.note_clone(new, of, self.is_deleted(of) || !self.is_paired());
-        self.judge.ancestors.insert(new, self.ancestor(of));
+        let original = (Side::Source, other_id(id));
+        self.note_clone(new, original, self.is_deleted(original) || !self.is_paired());
+        self.judge.ancestors.insert(new, self.ancestor(original));
     }
 
     /// Records that the provider has allowed a server an address, which another server may have
@@ -196,7 +196,7 @@ impl World {
         address: AllowedAddress,
     ) {
         let (side, id) = key;
-        let has_it = |spec: &ServerSpec| {
+        let has_address = |spec: &ServerSpec| {
             let configured = spec
                 .addresses()
                 .map(|nic_address| AllowedAddress::Range(nic_address.address.into()));
@@ -209,7 +209,7 @@ impl World {
         let is_given = self
             .state(side)
             .servers()
-            .any(|server| server.id != id && has_it(&server.profile));
+            .any(|server| server.id != id && has_address(&server.profile));
         let is_used = self.online_servers(true).any(|online_server| {
             online_server.0.0 == side
                 && online_server.0.2 != id

@@ -13,7 +13,7 @@ impl World {
     /// A server that runs from a local pool on a host without a fault, and has a recovery point.
     fn healthy_server(&mut self, choice: &mut Choice) -> Option<Server> {
         self.come_to_rest();
-        let is_well = |server: &Server| {
+        let is_healthy = |server: &Server| {
             let host = server.place.host;
             server.place.pool != SHARED
                 && self.source.follows(host)
@@ -25,7 +25,7 @@ impl World {
                 && !self.is_busy((Side::Source, server.id))
                 && self.source.state().replicas(server).next().is_some()
         };
-        choice.server(self, Side::Source, is_well).filter(is_well)
+        choice.server(self, Side::Source, is_healthy).filter(is_healthy)
     }
 
     /// A user takes a server over from a healthy host, and names no recovery point.

@@ -115,7 +115,7 @@ impl World {
             && phones.path_faults.values().all(|path_fault| {
                 !matches!(path_fault, PathFault::Split | PathFault::ProbesDropped)
             });
-        let stay = |(_, host, id): &Guest| {
+        let placement = |(_, host, id): &Guest| {
             let (since, was_due) = paths
                 .stays
                 .get(&(*host, *id))
@@ -125,19 +125,19 @@ impl World {
                 .state()
                 .server(*id)
                 .filter(|server| !server.profile.nics.is_empty());
-            let is_copied = server.is_some_and(|server| cluster.state().is_leased(server));
-            let since = if is_copied { since } else { now };
-            let ready = paths
+            let is_leased = server.is_some_and(|server| cluster.state().is_leased(server));
+            let since = if is_leased { since } else { now };
+            let ready_since = paths
                 .calm_since
                 .zip(paths.gateway_since)
-                .map(|(calm, set)| calm.max(set).max(since));
+                .map(|(calm, gateway_set_at)| calm.max(gateway_set_at).max(since));
             let is_fencing_possible = is_tested
                 && paths.gateway_since.is_some()
                 && members.len() >= 3
                 && paths.well_since.contains_key(host);
-            let is_due = ready.is_some_and(|ready| ready + ARMS_WITHIN <= now);
+            let is_due = ready_since.is_some_and(|ready_since| ready_since + ARMS_WITHIN <= now);
             // Without the gateway's answers no agent opens a lease that has ended.
-            let may_stay_due = is_copied && !phones.has(*host, PathFault::ProbesDropped);
+            let may_stay_due = is_leased && !phones.has(*host, PathFault::ProbesDropped);
             (
                 (*host, *id),
                 (
@@ -154,7 +154,7 @@ impl World {
             .guests
             .keys()
             .filter(|guest| guest.0 == Side::Source)
-            .map(stay)
+            .map(placement)
             .collect();
     }
 
@@ -180,14 +180,14 @@ impl World {
         }
         self.follow_paths();
         self.check_uplinks();
-        let is_off = |(host, id): &&(HostId, ServerId)| {
-            let is_own = self
+        let is_unplugged = |(host, id): &&(HostId, ServerId)| {
+            let belongs_here = self
                 .source
                 .state()
                 .server(*id)
                 .is_some_and(|server| server.place.host == *host && server.is_on);
             let engine = self.source.site.engines.get(host);
-            is_own
+            belongs_here
                 && self.is_well(*host)
                 && engine.is_some_and(|engine| !engine.is_plugged_in(*id, self.now))
         };
@@ -197,7 +197,7 @@ impl World {
             .plain
             .split_at
             .is_some_and(|at| self.now < at + REOPENS_WITHIN);
-        for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_off).copied()) {
+        for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_unplugged).copied()) {
             let state = self.source.state();
             let is_asked_for = |task: &Task| {
                 task.server() == Some(id)
@@ -316,9 +316,9 @@ impl World {
             .get(&to.host)
             .is_some_and(|at| *at + AFTERMATH < self.now)
         {
-            let is_open = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
+            let is_usable = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
             let exemptions = [(
-                !self.source.members().iter().any(is_open),
+                !self.source.members().iter().any(is_usable),
                 Exemption::HostAway,
             )];
             let detail = format!("{name} fails over to h{}, which no phone reaches", to.host);

@@ -55,7 +55,7 @@ impl World {
             .any(|task| task.is_failback() && task.server() == Some(at_source.1));
         let is_overruled = desired_power != DesiredPower::Off
             && (self.is_suspended(at_source) || self.is_deleted(at_source));
-        let is_open = side == Side::Site && (is_returning || is_overruled);
+        let is_undetermined = side == Side::Site && (is_returning || is_overruled);
         if side == Side::Site && is_overruled {
             self.judge.barred.remove(&id);
             self.give_own_trunk(server);
@@ -63,7 +63,7 @@ impl World {
         self.judge.desired_powers.insert(
             server,
             (
-                if is_open {
+                if is_undetermined {
                     DesiredPower::Unknown
                 } else {
                     desired_power
@@ -287,7 +287,7 @@ impl World {
         self.link
             .up_since
             .zip(led_since)
-            .is_some_and(|(up, led)| up.max(led).max(since) + AGREE_WITHIN <= self.now)
+            .is_some_and(|(up, in_majority_since)| up.max(in_majority_since).max(since) + AGREE_WITHIN <= self.now)
     }
 
     /// Whether a host could know at time `at` of a takeover that the site made at time `since`.
@@ -308,7 +308,7 @@ impl World {
             && (has_asked
                 || machine
                     .in_majority_since
-                    .is_some_and(|led| led.max(up).max(since) + AGREE_WITHIN <= at))
+                    .is_some_and(|in_majority_since| in_majority_since.max(up).max(since) + AGREE_WITHIN <= at))
     }
 
     pub(in crate::servers::sequences) fn check_takeover_of_all(
@@ -432,13 +432,13 @@ impl World {
             };
             let is_off =
                 self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
-            let is_home = self
+            let is_on_own_host = self
                 .server(server)
                 .is_some_and(|server| server.place.host == host);
-            if is_off || !is_home || is_elsewhere {
+            if is_off || !is_on_own_host || is_elsewhere {
                 let exemptions = [
                     (!is_reached, Exemption::HostAway),
-                    (!is_off && is_home && !has_agreed, Exemption::SiteUnheard),
+                    (!is_off && is_on_own_host && !has_agreed, Exemption::SiteUnheard),
                     (self.is_busy(server), Exemption::TaskOpen),
                 ];
                 let detail = format!("{}{} runs on h{host}", side.prefix(), self.name(server));

@@ -109,10 +109,10 @@ impl World {
     pub(in crate::servers::sequences) fn note_inherited_grants(
         &mut self,
         new: ServerKey,
-        of: ServerKey,
+        original: ServerKey,
         file: Option<&ServerSpec>,
     ) {
-        let is_judged = (new.0, of.0) == (Side::Source, Side::Source);
+        let is_judged = (new.0, original.0) == (Side::Source, Side::Source);
         if is_judged
             && self
                 .server(new)
@@ -122,7 +122,7 @@ impl World {
                 .judge
                 .grants
                 .servers
-                .get(&of.1)
+                .get(&original.1)
                 .cloned()
                 .unwrap_or_default();
             given.forwards.retain(|forward| {

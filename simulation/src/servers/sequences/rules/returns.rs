@@ -73,11 +73,11 @@ impl World {
             return;
         }
         let Some(to) = task.work.target() else { return };
-        let lasted = self.source.clock().since(task.started_at);
-        let is_troubled = |at: &_| self.now < *at + lasted + AFTERMATH;
+        let task_duration = self.source.clock().since(task.started_at);
+        let is_troubled = |at: &_| self.now < *at + task_duration + AFTERMATH;
         let has_fault = !self.source.is(to.host, |machine| machine.faults.is_empty())
             || !self.source.site.phones.path_faults.is_empty()
-            || self.now < self.fault_at + lasted;
+            || self.now < self.fault_at + task_duration;
         let exemptions = [
             (
                 self.judge
@@ -98,7 +98,7 @@ impl World {
 
     pub(super) fn check_forwards(&mut self) {
         let hosts = &self.source.views.hosts;
-        let astray = self
+        let misplaced = self
             .source
             .state()
             .forwards()
@@ -118,7 +118,7 @@ impl World {
                     )
                 })
             });
-        if let Some(detail) = astray {
+        if let Some(detail) = misplaced {
             self.find(Check::AddressChanged, detail);
         }
     }

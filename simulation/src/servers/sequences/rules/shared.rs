@@ -28,11 +28,11 @@ impl World {
         else {
             return;
         };
-        let before = match server.place.pool == SHARED {
+        let previous_write = match server.place.pool == SHARED {
             true => self.judge.in_ceph.insert(id, write),
             false => self.judge.in_ceph.remove(&id),
         };
-        if before.is_some_and(|before| !self.judge.writes.has(write, before)) {
+        if previous_write.is_some_and(|previous_write| !self.judge.writes.has(write, previous_write)) {
             self.find(
                 Check::WriteMissed,
                 format!(
@@ -81,12 +81,12 @@ impl World {
     }
 
     pub(super) fn check_cause_of_failover(&mut self, task: &Task, id: ServerId) {
-        let is_well = self
+        let is_healthy = self
             .judge
             .troubled_at
             .get(&task.at.host)
             .is_none_or(|at| *at + AFTERMATH < self.now);
-        if task.is_failover() && task.at.pool == SHARED && is_well {
+        if task.is_failover() && task.at.pool == SHARED && is_healthy {
             self.find(
                 Check::MovedByCeph,
                 format!(

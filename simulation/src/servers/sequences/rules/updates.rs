@@ -21,7 +21,8 @@ impl World {
         }
     }
 
-    /// The server has just written, unless it is off the network.
+    /// Records the server's newest write when its update command begins. There is none if the
+    /// server is off the network.
     fn note_command(&mut self, id: TaskId, host: HostId) -> Option<()> {
         self.judge.updates.insert(id, None);
         let state = self.source.state();

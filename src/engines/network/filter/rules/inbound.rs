@@ -162,7 +162,7 @@ fn lines_of(rule: &PortRule) -> Vec<String> {
 }
 
 /// The lines that admit the packets from these networks which pass `test`.
-fn admit_rules(test: &str, networks: &[IpNet]) -> Vec<String> {
+fn admit_rules(packet_match: &str, networks: &[IpNet]) -> Vec<String> {
     // nftables refuses a set whose networks overlap.
     let networks = IpNet::aggregate(&networks.to_vec());
     let line = |header: &str, is_of_family: fn(&IpAddr) -> bool| {
@@ -171,7 +171,7 @@ fn admit_rules(test: &str, networks: &[IpNet]) -> Vec<String> {
                 .iter()
                 .filter(|network| is_of_family(&network.addr())),
         )?;
-        Some(format!("{test} {header} saddr {sources} return"))
+        Some(format!("{packet_match} {header} saddr {sources} return"))
     };
     line("ip", IpAddr::is_ipv4)
         .into_iter()

@@ -41,6 +41,7 @@ const TCP_HEADERS: [usize; 2] = [5, 8];
 
 /// The declarations of the port's sets and chains.
 pub(super) fn declarations() -> String {
+    // `@th,OFFSET,LENGTH` counts bits from the transport header. A UDP header has 64 bits.
     let mut rules = first_bytes_rules("meta l4proto udp", 64, &METHODS);
     for header_words in TCP_HEADERS {
         let segment = format!("tcp doff {header_words}");
@@ -130,10 +131,10 @@ fn number_end_rules(emergency_numbers: &[String]) -> Vec<String> {
         )
         .join(", ")
     };
-    let ends = any_of(NUMBER_ENDS.to_vec());
+    let terminators = any_of(NUMBER_ENDS.to_vec());
     let lengths = BTreeSet::from_iter(emergency_numbers.iter().map(String::len));
     let mut rules = Vec::new();
-    for end in NUMBER_LENGTHS.map(|length| NUMBER_BIT_OFFSET + 8 * length) {
+    for end_bit in NUMBER_LENGTHS.map(|length| NUMBER_BIT_OFFSET + 8 * length) {
         for length in &lengths {
             let numbers = emergency_numbers
                 .iter()
@@ -141,12 +142,12 @@ fn number_end_rules(emergency_numbers: &[String]) -> Vec<String> {
                 .filter(|number| number.len() == *length);
             let bits = 8 * length;
             rules.push(format!(
-                "@th,{end},8 {{ {ends} }} @th,{},{bits} {{ {} }} return",
-                end - bits,
+                "@th,{end_bit},8 {{ {terminators} }} @th,{},{bits} {{ {} }} return",
+                end_bit - bits,
                 any_of(numbers.collect())
             ));
         }
-        rules.push(format!("@th,{end},8 {{ {ends} }} goto $ID_refused"));
+        rules.push(format!("@th,{end_bit},8 {{ {terminators} }} goto $ID_refused"));
     }
     rules
 }

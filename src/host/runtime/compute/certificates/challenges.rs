@@ -86,8 +86,8 @@ impl<'a> Challenges<'a> {
         challenges: &[Challenge],
         hook: Option<&str>,
     ) -> anyhow::Result<Vec<String>> {
-        let mut in_dns = Vec::new();
-        let mut answers = Vec::new();
+        let mut names_in_dns = Vec::new();
+        let mut http_answers = Vec::new();
         for Challenge { name, http, dns } in challenges {
             if let Some((hook, value)) = hook.map(str::to_owned).zip(dns.clone()) {
                 match self
@@ -98,18 +98,18 @@ impl<'a> Challenges<'a> {
                     })
                     .await
                 {
-                    Ok(()) => in_dns.push(name.clone()),
+                    Ok(()) => names_in_dns.push(name.clone()),
                     Err(error) => self.hook_problem = Some(one_line(&format!("{error:#}"))),
                 }
             }
-            if !in_dns.contains(name) {
-                answers.extend(http.clone());
+            if !names_in_dns.contains(name) {
+                http_answers.extend(http.clone());
             }
         }
-        if !answers.is_empty() {
-            self.serve(answers).await?;
+        if !http_answers.is_empty() {
+            self.serve(http_answers).await?;
         }
-        Ok(in_dns)
+        Ok(names_in_dns)
     }
 
     async fn set_record(&mut self, request: CertificateSession) -> anyhow::Result<()> {

@@ -35,6 +35,7 @@ pub(crate) struct GuestCertificateTask {
 
 struct DueInstallation {
     subject: Subject,
+    /// When the server was last started.
     run: Timestamp,
     issued: CertificateIssued,
 }
@@ -54,13 +55,13 @@ impl BackgroundTask for GuestCertificateTask {
         for (
             DueInstallation {
                 subject,
-                run,
+                run: started_at,
                 issued,
             },
             result,
         ) in due.into_iter().zip(results)
         {
-            let (next_poll, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
+            let (next_poll, failed_polls) = self.next_polls.entry((issued.pem.key, started_at)).or_default();
             let is_in_use = matches!(result, Ok(true));
             let problem = result.err().map(|error| one_line(&format!("{error:#}")));
             let mut pause = if is_in_use {
@@ -68,19 +69,19 @@ impl BackgroundTask for GuestCertificateTask {
             } else {
                 PAUSES
                     .0
-                    .saturating_mul(2_u32.saturating_pow(*misses))
+                    .saturating_mul(2_u32.saturating_pow(*failed_polls))
                     .min(PAUSES.1)
             };
-            *misses = if is_in_use {
+            *failed_polls = if is_in_use {
                 0
             } else {
-                misses.saturating_add(1)
+                failed_polls.saturating_add(1)
             };
-            if problem.is_none() || *misses > QUIET_FAILURES {
+            if problem.is_none() || *failed_polls > QUIET_FAILURES {
                 let report = CertificateInstalled {
                     subject,
                     serial: issued.serial,
-                    run,
+                    run: started_at,
                     is_in_use,
                     problem,
                 };

@@ -132,12 +132,12 @@ impl CertificateOrderTask {
         if let Some(name) = &due.foreign_name {
             bail!("{}", foreign_name_text(name));
         }
-        let former = match due
+        let previous_pem = match due
             .former
             .as_ref()
             .filter(|certificate_issued| certificate_issued.directory == settings.directory)
         {
-            Some(former) => engines.open_certificate(former).await.ok(),
+            Some(previous_pem) => engines.open_certificate(previous_pem).await.ok(),
             None => None,
         };
         let account_key = engines
@@ -152,12 +152,12 @@ impl CertificateOrderTask {
             )
             .await?;
         let mut order = authority
-            .order(&account_key, names, former.as_deref())
+            .order(&account_key, names, previous_pem.as_deref())
             .await?;
-        let in_dns = challenges
+        let names_in_dns = challenges
             .present(&order.challenges, settings.dns_hook.as_deref())
             .await?;
-        order.validate(&in_dns).await?;
+        order.validate(&names_in_dns).await?;
         let issued = order.finish(&key).await?;
         ensure!(
             engines.host.clocks.now().wall < issued.renew_at,

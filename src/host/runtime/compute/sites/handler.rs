@@ -247,8 +247,8 @@ impl SiteHandler {
         let result = match follow_up {
             FollowUp::Nothing => Ok(()),
             FollowUp::Receive(offer, _permit) => {
-                let keep = |arrival| self.record_point(site, &offer, arrival);
-                streams::receive_admitted(client, stream, offer.admission.clone(), keep)
+                let record_arrival = |arrival| self.record_point(site, &offer, arrival);
+                streams::receive_admitted(client, stream, offer.admission.clone(), record_arrival)
                     .await
                     .map(drop)
             }
@@ -274,16 +274,16 @@ impl SiteHandler {
     async fn status(
         &self,
         site: &Site,
-        open: &[ServerId],
-        done: &[(ServerId, RecoveryPointId)],
+        open_failbacks: &[ServerId],
+        finished_failbacks: &[(ServerId, RecoveryPointId)],
     ) -> Result<Vec<ServerId>, Problem> {
         let host = &self.engines.host;
         host.confirm()
             .await
             .ok_or_else(|| unreachable_problem("it hears no majority of its hosts"))?;
-        let open = Vec::from_iter(open.iter().take(MAX_FAILBACKS).map(|id| site.other_id(*id)));
-        let done = Vec::from_iter(
-            done.iter()
+        let open_failbacks = Vec::from_iter(open_failbacks.iter().take(MAX_FAILBACKS).map(|id| site.other_id(*id)));
+        let finished_failbacks = Vec::from_iter(
+            finished_failbacks.iter()
                 .take(MAX_FAILBACKS)
                 .map(|(id, last)| (site.other_id(*id), *last)),
         );
@@ -291,24 +291,24 @@ impl SiteHandler {
             let compute = &host.views().compute;
             let mut stopped = compute
                 .taken_from(&site.name)
-                .filter(|server| !open.contains(&server.id));
+                .filter(|server| !open_failbacks.contains(&server.id));
             stopped.any(|server| {
                 compute
                     .source_server(server.id)
                     .is_some_and(|server| server.returning.is_some())
             })
         };
-        for _ in 0..=done.len() {
+        for _ in 0..=finished_failbacks.len() {
             if !has_work() {
                 break;
             }
-            let open = open.clone();
-            let done = done.clone();
+            let open_failbacks = open_failbacks.clone();
+            let finished_failbacks = finished_failbacks.clone();
             self.engines
                 .report_remote(RemoteReport::Failbacks {
                     site: site.name.clone(),
-                    open,
-                    done,
+                    open: open_failbacks,
+                    done: finished_failbacks,
                 })
                 .await?;
         }
@@ -377,7 +377,7 @@ impl SiteHandler {
         mut allowed: Vec<IpNet>,
     ) -> Result<bool, Problem> {
         let host = &self.engines.host;
-        let is_early = {
+        let is_too_soon = {
             let views = host.views();
             let last = views
                 .feeds
@@ -387,7 +387,7 @@ impl SiteHandler {
                 views.log_time(host.clocks.now().wall).since(file.at) < LISTS_INTERVAL / 2
             })
         };
-        if is_early {
+        if is_too_soon {
             return Ok(false);
         }
         let files = Arc::clone(&self.files);

@@ -187,10 +187,10 @@ impl EngineHost {
         };
         self.notify_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
-        let report = |progress| {
+        let report_progress = |progress| {
             self.progress().insert(transfer.task, progress);
         };
-        let sent = streams::ship(&self.client_for(transfer.task), connect, transfer, report).await;
+        let sent = streams::ship(&self.client_for(transfer.task), connect, transfer, report_progress).await;
         sent.map_err(|problem| target.with_site_name("the target", problem))
     }
 
@@ -258,7 +258,7 @@ impl EngineHost {
                 |id: &ServerId| compute.server(*id).is_some() || compute.returns_as_itself(*id);
             let known_servers =
                 taken_over.map(|servers| Vec::from_iter(servers.into_iter().filter(is_own)));
-            let is_quiet = known_servers == Ok(Vec::new())
+            let has_nothing_to_record = known_servers == Ok(Vec::new())
                 && done.is_empty()
                 && compute
                     .site(site)
@@ -266,7 +266,7 @@ impl EngineHost {
                 && compute
                     .servers()
                     .all(|server| compute.taken_over_by(server.id).is_none());
-            (known_servers, !is_quiet)
+            (known_servers, !has_nothing_to_record)
         };
         if has_changed {
             self.report_remote(RemoteReport::SiteAnswered {

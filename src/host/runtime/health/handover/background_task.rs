@@ -69,7 +69,7 @@ impl HandoverTask {
         let host = Arc::clone(&shared.host);
         let sensors = Arc::clone(sensors);
         let metrics = Arc::clone(metrics);
-        let next_tidying = host.clocks.now().monotonic + PRUNE_INTERVAL;
+        let next_prune = host.clocks.now().monotonic + PRUNE_INTERVAL;
         let stores = Arc::new(Stores {
             host,
             sensors,
@@ -83,7 +83,7 @@ impl HandoverTask {
             stores,
             last_poll,
             known,
-            next_prune: next_tidying,
+            next_prune,
             problem,
         }
     }
@@ -199,14 +199,14 @@ impl HandoverTask {
                 .zip(&response)
                 .filter(|(file_selection, response)| file_selection.server == response.server)
             {
-                let is_own = stores
+                let is_local_server = stores
                     .host
                     .views()
                     .compute
                     .server(file_selection.server)
                     .is_some_and(|server| server.place.host == local_host);
                 let stored = stores.take(peer, response).and_then(|()| {
-                    if is_own {
+                    if is_local_server {
                         stores.cut_calls(file_selection.server)
                     } else {
                         Ok(())

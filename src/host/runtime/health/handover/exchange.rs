@@ -135,13 +135,13 @@ impl Stores {
     ) -> Option<FilesResponse> {
         let local_host = self.host.identity.host;
         let RecordingSettings { folder, .. } = self.settings(*server)?;
-        let is_own = self.host.views().compute.server(*server)?.place.host == local_host;
+        let is_local_server = self.host.views().compute.server(*server)?.place.host == local_host;
         let remembered = lock(&self.copies).copied(*server);
         let store = self.sensors.calls.store();
         let store = store.as_ref()?;
         let recordings = self.sensors.calls.recordings();
         let recording = recordings.systems.get(&RecordedSystem::Server(*server));
-        let has_stopped = !is_own && recording.is_none();
+        let has_stopped = !is_local_server && recording.is_none();
         let open_since = recording
             .and_then(|recording| recording.ledger.oldest_announced())
             .map_or(0, micros);
@@ -170,7 +170,7 @@ impl Stores {
                 })
                 .collect(),
             has_stopped_recording: has_stopped,
-            copied: if is_own { Some(up_to_now) } else { remembered },
+            copied: if is_local_server { Some(up_to_now) } else { remembered },
             lacks: store.gaps(&folder).to_vec(),
             customer: folder.customer,
             metrics: History::default(),

@@ -93,9 +93,9 @@ impl Copies {
         let mut due = Vec::new();
         let initial_state = SyncState::default();
         for server in compute.servers() {
-            let is_own = server.place.host == local_host;
+            let is_local_server = server.place.host == local_host;
             let should_ask = |host: &&HostId| {
-                if is_own {
+                if is_local_server {
                     server.former_place.is_some()
                 } else {
                     **host == server.place.host && is_copy_holder(compute, local_host, server)
@@ -112,8 +112,8 @@ impl Copies {
                 let file_selection = FileSelection {
                     host: *host,
                     server: server.id,
-                    calls: is_own || sync_state.revision.is_none(),
-                    metrics: is_own || has_elapsed(sync_state.metrics_at, METRICS_INTERVAL),
+                    calls: is_local_server || sync_state.revision.is_none(),
+                    metrics: is_local_server || has_elapsed(sync_state.metrics_at, METRICS_INTERVAL),
                 };
                 let is_due = sync_state.has_more
                     || has_elapsed(

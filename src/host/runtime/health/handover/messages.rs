@@ -41,6 +41,7 @@ pub(crate) struct FilesResponse {
     pub(super) has_stopped_recording: bool,
     /// Up to when the responder's calls are a copy of those on the server's host.
     pub(super) copied: Option<Copied>,
+    /// The periods for which the responder itself lacks calls.
     pub(super) lacks: Vec<MissingCalls>,
 }
 

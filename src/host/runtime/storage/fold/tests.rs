@@ -177,8 +177,8 @@ impl Drop for Scratch {
     }
 }
 
-/// A log of blocked addresses in which `other` may replace entries, and the result of folding the
-/// unchanged log on one thread.
+/// A log of blocked addresses in which `replacement` may replace entries, and the result of folding
+/// the unchanged log on one thread.
 fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) {
     let data = std::env::temp_dir().join(format!("palisade-fold-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&data); // It is mostly not there.
